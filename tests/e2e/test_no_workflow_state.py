@@ -138,6 +138,23 @@ def call_webhook(variables: Mapping[str, str], text: str) -> None:
         assert response.status_code == status
 
 
+def call_camunda7_api(variables: Mapping[str, str], canaries: Mapping[str, str]) -> None:
+    """Use /engine-rest with a password, for which the node asks Flowplane. An instance would change the counts."""
+    url = f"{variables['ZEEBE_REST_ADDRESS'].rstrip('/')}/engine-rest"
+    password = variables["ZEEBE_CLIENT_ID"], variables["ZEEBE_CLIENT_SECRET"]
+    text = canaries["request text"]
+    for path, body, status in (
+        ("external-task", {"topicName": canaries["job type"]}, 200),
+        ("message", {"messageName": text, "businessKey": text, "processVariables": {text: {"value": text}}}, 400),
+        (f"process-definition/key/{text}/start", {"businessKey": text}, 404),
+        (text, {}, 501),
+    ):
+        response = requests.post(
+            f"{url}/{path}", json=body, auth=password, verify=variables["REQUESTS_CA_BUNDLE"], timeout=60
+        )
+        assert response.status_code == status
+
+
 def kill_engine(stack: Stack, cluster_id: str) -> None:
     for pid in stack.engines(cluster_id):
         with suppress(ProcessLookupError):  # the view ends with its node
@@ -202,6 +219,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         operator = stack.operator()
         view.ask_as_support(operator)
         call_webhook(variables, canaries["request text"])
+        call_camunda7_api(variables, canaries)
         secret = f"view/v1/secrets/{canaries['request text']}"
         assert ask_engine(variables, token, "PUT", secret, {"value": f"{canaries['request text']}!"}).ok
         fill_in_marked_forms(view, customer, cluster_id, canaries["request text"])

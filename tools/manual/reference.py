@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tools.manual import client, engine, engine_routes, errors, feel, rest, settings
+from tools.manual import camunda7_routes, client, engine, engine_routes, errors, feel, rest, settings
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
     "bpmn.md": engine.describe_elements,
     "cli.md": client.describe_commands,
     "engine-options.md": engine.describe_options,
+    "camunda7-routes.md": camunda7_routes.describe_routes,
     "engine-routes.md": engine_routes.describe_routes,
     "errors.md": errors.describe_errors,
     "feel.md": feel.describe_functions,

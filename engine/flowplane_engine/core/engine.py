@@ -17,6 +17,7 @@ from flowplane_engine.core.commands.controls import change_controls, purge_log
 from flowplane_engine.core.commands.deletions import delete_resource
 from flowplane_engine.core.commands.deployments import CheckedFiles, Deployed, DeploymentPlan, Model
 from flowplane_engine.core.commands.due_items import DueItemFailed
+from flowplane_engine.core.commands.external_tasks import ExternalWork, work_on_external_task
 from flowplane_engine.core.commands.incidents import resolve_incident
 from flowplane_engine.core.commands.modification import Modification, check_can_end, find_element, find_element_instance
 from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
@@ -292,9 +293,11 @@ class Engine(EngineBase):
 
     # Jobs and incidents ---------------------------------------------------------------------------------------------
 
-    def activate_jobs(self, type: str, limit: int, timeout_ms: int, worker: str = "") -> list[Job]:  # noqa: A002
-        """Activate up to `limit` jobs for a worker until the timeout."""
-        return self._jobs.activate(type, limit, timeout_ms, worker)
+    def activate_jobs(
+        self, job_type: str, limit: int, timeout_ms: int, worker: str = "", keys: Sequence[int] = ()
+    ) -> list[Job]:
+        """Activate up to `limit` jobs for a worker until the timeout: the first ones, or those among `keys`."""
+        return self._jobs.activate(job_type, limit, timeout_ms, worker, keys)
 
     def job_headers(self, job: Job) -> bytes:
         """Return the headers for a job's worker as JSON."""
@@ -340,6 +343,11 @@ class Engine(EngineBase):
     def throw_error(self, key: int, code: str, message: str = "", variables: bytes = NO_VARIABLES) -> None:
         """Raise a BPMN error out of a job."""
         self._jobs.throw_error(key, code, message, variables)
+        self._execution.run()
+
+    def work_on_external_task(self, key: int, work: ExternalWork) -> None:
+        """Complete, fail or change a job by Camunda 7's rules."""
+        work_on_external_task(self._tokens, self._jobs, key, work)
         self._execution.run()
 
     def release_job(self, key: int) -> None:
@@ -428,6 +436,14 @@ class Engine(EngineBase):
         correlation = self._messages.correlate_now(name, correlation_key, variables, traceparent)
         self._execution.run()
         return correlation
+
+    def start_by_message(
+        self, process_id: str, name: str, variables: bytes, business_id: str, traceparent: str
+    ) -> ElementInstance:
+        """Start one process at its start event for a message. No correlation key is locked."""
+        instance = self._messages.start_process(process_id, name, variables, business_id, traceparent)
+        self._execution.run()
+        return instance
 
     def deliver_message(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
         """Give a message to a subscription. Return a list with its process instance's key, if it took the message."""

@@ -31,6 +31,7 @@ from flowplane_engine.node.partitions.event_log import EventLog
 from flowplane_engine.node.partitions.single import SingleNode
 from flowplane_engine.node.rest import RestService
 from flowplane_engine.node.rest.history_deletions import serve_history_deletions
+from flowplane_engine.node.routes.camunda7_routes import Camunda7Routes
 from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.node.routes.control_routes import ControlRoutes
 from flowplane_engine.node.routes.inbound_routes import InboundRoutes
@@ -141,13 +142,14 @@ def connect_parts(
         is_test=settings.is_test,
         audiences=(settings.audience, *settings.earlier_audiences),
     )
+    camunda7 = Camunda7Routes(node, handlers, ask_view, view.presence, verifier, journal, otherwise=rest.route)
     http = ViewRoutes(
         view,
         ControlRoutes(node, resources, handlers, view.runs_connectors, ask_view),
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,
-        otherwise=InboundRoutes(view.ask_webhook, rest.route).route,
+        otherwise=InboundRoutes(view.ask_webhook, camunda7.route).route,
     )
     service: HttpService = http.route
     calls = methods(handlers, node, authorize)

@@ -33,6 +33,7 @@ from flowplane_engine.view.queries import (
     variable_names,
     waits,
 )
+from flowplane_engine.view.queries.camunda7 import routes as camunda7
 from flowplane_engine.view.queries.decisions import results as decision_results
 from flowplane_engine.view.queries.decisions import versions as decision_versions
 from flowplane_engine.view.queries.searches import decisions as decision_searches
@@ -108,8 +109,9 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     variable_searches.route,
     user_task_searches.route,
     decision_searches.route,
+    *camunda7.ROUTERS,
 ]
 ROUTES: Final = [route for router in _ROUTERS for route in router.routes]
 VIEW_TABLE: Final = RouteTable(Dialect.VIEW, ROUTES)
-# The node has matched a request below /v2 already, and sends the name of its route.
-REST_ROUTES: Final = {route.name: route for route in ROUTES if route.dialect is Dialect.REST}
+# The node has matched a request below /v2 or /engine-rest already, and sends the name of its route.
+REST_ROUTES: Final = {route.name: route for route in ROUTES if route.dialect in (Dialect.REST, Dialect.CAMUNDA7)}

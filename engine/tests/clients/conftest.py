@@ -19,7 +19,11 @@ def access(tmp_path_factory):
     keys = folder / "keys.json"
     options = ["--tls-certificate", certificate, "--tls-key", key, "--token-keys", keys, "--audience", AUDIENCE]
     options += ["--view", "yes"]
-    with TokenServer(keys, certificate, key) as tokens, NodeProcess(folder / "data", *map(str, options)) as node:
+    trust = {"SSL_CERT_FILE": str(certificate)}
+    with (
+        TokenServer(keys, certificate, key) as tokens,
+        NodeProcess(folder / "data", *map(str, options), "--token-url", tokens.url, environment=trust) as node,
+    ):
         yield {
             "ZEEBE_ADDRESS": f"127.0.0.1:{node.port}",
             "ZEEBE_CLIENT_ID": CLIENT_ID,

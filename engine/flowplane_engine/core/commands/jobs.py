@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands import camunda7_jobs
@@ -24,9 +25,11 @@ from flowplane_engine.core.tasks.listeners import complete_listener
 from flowplane_engine.core.tasks.task_listeners import begin_change, check_unchanging, complete_task_listener
 from flowplane_engine.languages.bpmn.graph import EventType
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
-from flowplane_engine.languages.variable_json import NO_VARIABLES
+from flowplane_engine.languages.variable_json import NO_VARIABLES, merge
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
     from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.flow.job_results import JobResult, PendingChange
     from flowplane_engine.core.flow.tokens import Tokens
@@ -47,7 +50,7 @@ class Jobs:
         self._state = tokens.state
         self._catcher = catcher
 
-    def activate(self, type_: str, limit: int, timeout_ms: int, worker: str) -> list[Job]:
+    def activate(self, type_: str, limit: int, timeout_ms: int, worker: str, keys: Sequence[int] = ()) -> list[Job]:
         """Activate up to `limit` jobs for a worker, by priority and then oldest first, within their type's limit."""
         if (queue := self._state.ready_jobs.get(type_)) is None:
             return []
@@ -56,19 +59,36 @@ class Jobs:
             limit = min(limit, self._state.count_available(type_, self._state.now))
             if not limit:
                 return []
-        if queue.paged:
-            limit = self._state.pages.load_jobs(type_, limit)
-        jobs = queue.list_first(limit)
+        if keys:
+            jobs = list(islice(self._list_ready(type_, keys), limit))
+        elif queue.paged:
+            jobs = queue.list_first(self._state.pages.load_jobs(type_, limit))
+        else:
+            jobs = queue.list_first(limit)
         for job in jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
         if is_limited and jobs:
             self._limits.note_activation(type_, len(jobs))
         return jobs
 
-    def complete(self, key: int, variables: bytes, result: JobResult, action: str) -> PendingChange | None:
+    def _list_ready(self, type_: str, keys: Sequence[int]) -> Iterator[Job]:
+        for key in keys:
+            job = self._state.find_wait(key)
+            if isinstance(job, Job) and key in self._state.ready_jobs.get(type_, ()):
+                yield job
+
+    def complete(
+        self, key: int, variables: bytes, result: JobResult, action: str, local_variables: bytes = NO_VARIABLES
+    ) -> PendingChange | None:
         """Complete a job with its result. A user task may have to wait for its listeners."""
         job = self._find_workable(key)
-        check_room(self._tokens, job.owner, variables)
+        if local_variables == NO_VARIABLES:
+            check_room(self._tokens, job.owner, variables)
+        elif job.kind:
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Job {key} is no task, and has no local variables.")
+        else:
+            check_room(self._tokens, job.owner, merge(local_variables, variables))
+            self._tokens.write(job.owner.key, local_variables, job.owner.key)
         if (settings := job.owner.element.camunda7) and key in self._state.user_tasks:
             camunda7_jobs.complete_user_task(self._tokens, job, settings, variables)
         elif not job.kind:
@@ -89,7 +109,15 @@ class Jobs:
         return None
 
     def fail(
-        self, key: int, retries: int, retry_back_off_ms: int, message: str, variables: bytes, *, is_manual: bool
+        self,
+        key: int,
+        retries: int,
+        retry_back_off_ms: int,
+        message: str,
+        variables: bytes,
+        *,
+        is_manual: bool,
+        details: str | None = None,
     ) -> None:
         """Schedule a retry of a job, or raise an incident if no retries are left."""
         job = self._find_workable(key)
@@ -105,7 +133,7 @@ class Jobs:
             retry_at = self._state.now + retry_back_off_ms
         else:
             retry_at = 0
-        self._tokens.emit(JobFailed(key, retries, retry_at, message))
+        self._tokens.emit(JobFailed(key, retries, retry_at, message, details=details))
         if not retries:
             reason = message or "The worker has failed, and no retries are left."
             self._tokens.raise_incident(job.owner, IncidentReason.NO_RETRIES, reason, Step.BEGIN, key)

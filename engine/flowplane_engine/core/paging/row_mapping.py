@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sys import intern
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.tables import snapshot_rows as rows
@@ -79,6 +80,8 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
                 wait.kind,
                 wait.listener_event,
                 wait.priority,
+                wait.worker,
+                wait.failure,
             )
         case Timer():
             return rows.TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
@@ -166,6 +169,8 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
             job.is_active = row.is_active
             job.is_blocked = row.is_blocked
             job.due = row.due
+            job.worker = intern(row.worker)
+            job.failure = row.failure
             return job
         case rows.TimerRow():
             element = element_of(owner, row.element)

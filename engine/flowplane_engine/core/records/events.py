@@ -182,19 +182,25 @@ class JobActivated(Event, tag=11):
 
 
 class JobReleased(Event, tag=12):
-    """The job can be activated again."""
+    """The job can be activated again. With `is_unlocked`, its last worker can no longer report on it by name."""
 
     key: int
+    is_unlocked: bool = False
 
 
 class JobFailed(Event, tag=13):
-    """A job failed. It is retried at `retry_at` or immediately. Without retries, an incident follows."""
+    """A job failed. It is retried at `retry_at` or immediately. Without retries, an incident follows.
+
+    Only an external task's failure has `details`, which the job keeps with the message, for its next worker. Releases
+    before 1.8.0 skip them, and have no such workers.
+    """
 
     key: int
     retries: int
     retry_at: int
     message: str
     cause: ThrownError | None = None
+    details: str | None = None
 
 
 class JobRetriesUpdated(Event, tag=14):

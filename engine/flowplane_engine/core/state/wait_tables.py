@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sys import intern
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.records import events as e
@@ -151,6 +152,7 @@ class WaitTables:
         job.is_active = True
         if job.type in self.limited_jobs:
             self.limited_jobs[job.type].add(job.key)
+        job.worker = intern(event.worker)
         self.due.schedule(job, event.deadline)
 
     def _release_job(self, event: e.JobReleased) -> None:
@@ -159,6 +161,8 @@ class WaitTables:
         job.is_active = False
         job.is_blocked = False
         job.due = 0
+        if event.is_unlocked:
+            job.worker = ""
         self._offer_job(job)
 
     def _fail_job(self, event: e.JobFailed) -> None:
@@ -168,12 +172,20 @@ class WaitTables:
         job.is_active = False
         job.is_blocked = event.retries < 1
         job.retries = event.retries
+        before = job.size
+        if event.details is None:
+            job.failure = ("", "")
+        else:
+            job.failure = (event.message, event.details)
+        job.owner.root.tree_size += job.size - before
         self.due.schedule(job, event.retry_at)
         if not event.retry_at and not job.is_blocked:
             self._offer_job(job)
 
     def _update_retries(self, event: e.JobRetriesUpdated) -> None:
-        self._job(event.key).retries = event.retries
+        job = self._job(event.key)
+        job.retries = event.retries
+        job.failure = job.failure or ("", "")
 
     def _update_deadline(self, event: e.JobDeadlineUpdated) -> None:
         self.due.schedule(self._job(event.key), event.deadline)

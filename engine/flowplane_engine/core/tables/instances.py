@@ -280,6 +280,7 @@ class Job(_Wait):
     """
 
     __slots__ = (
+        "failure",
         "is_active",
         "is_blocked",
         "kind",
@@ -289,6 +290,7 @@ class Job(_Wait):
         "rank",
         "retries",
         "type",
+        "worker",
     )
 
     def __init__(
@@ -311,13 +313,20 @@ class Job(_Wait):
         self.own_headers = own_headers
         self.priority = priority
         self.rank = key
+        # Who has last activated it.
+        self.worker = ""
+        # The message and details of an external task's last failure. None means that nobody has set its retries.
+        self.failure: tuple[str, str] | None = None
         self.is_active = False
         self.is_blocked = False
 
     @property
     def size(self) -> int:
         """See `_Wait`."""
-        return _WAIT_BYTES + len(self.type) + len(self.own_headers)
+        size = _WAIT_BYTES + len(self.type) + len(self.own_headers)
+        if self.failure is not None:
+            size += sum(map(len, self.failure))
+        return size
 
     @property
     def is_ready(self) -> bool:

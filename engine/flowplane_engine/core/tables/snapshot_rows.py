@@ -94,6 +94,8 @@ class JobRow(_Row, tag_field="kind", tag=1):
     job_kind: JobKind = JobKind.BPMN_ELEMENT
     listener_event: ListenerEvent = ListenerEvent.UNSPECIFIED
     priority: int = 0
+    worker: str = ""
+    failure: tuple[str, str] | None = None
 
 
 class TimerRow(_Row, tag_field="kind", tag=2):

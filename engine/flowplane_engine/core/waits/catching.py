@@ -160,12 +160,19 @@ class EventCatcher:
             tokens.complete(event, variables)
 
     def start_instance(
-        self, element: Element, variables: bytes, correlation_key: str = "", traceparent: str = ""
+        self,
+        element: Element,
+        variables: bytes,
+        correlation_key: str = "",
+        traceparent: str = "",
+        business_id: str = "",
     ) -> ElementInstance:
         """Start a process instance at a start event that has occurred. `traceparent` is the caller's."""
         tokens = self._tokens
         traceparent = tokens.choose_traceparent(variables, traceparent)
-        started = tokens.start(element.process, correlation_key=correlation_key, traceparent=traceparent)
+        started = tokens.start(
+            element.process, correlation_key=correlation_key, traceparent=traceparent, business_id=business_id
+        )
         start = tokens.place(started, element)
         tokens.take_results(start, variables)
         if element.outputs and ListenerEvent.START not in started.element.listeners:

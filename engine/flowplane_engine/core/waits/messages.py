@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.tables.topics import Topic
     from flowplane_engine.core.waits.catching import EventCatcher
     from flowplane_engine.languages.bpmn.graph import Element
@@ -119,6 +120,19 @@ class MessageBroker:
         instance_keys = self._offer(message, processes)
         self._tokens.emit(MessageExpired(message.key))
         return Correlation(message.key, instance_keys, list(remote.values()))
+
+    def start_process(
+        self, process_id: str, name: str, variables: bytes, business_id: str, traceparent: str
+    ) -> ElementInstance:
+        """Start the latest version of a process with a message that is not kept. Raises `CommandRejected`."""
+        start = self._state.message_starts.get(name, {}).get(process_id)
+        if start is None:
+            raise CommandRejected(RejectionCode.INVALID_STATE, f"The message {name!r} no longer starts {process_id!r}.")
+        self._tokens.budgets.check_start(process_id)
+        before = len(self._tokens.events)
+        started = self._catcher.start_instance(start, variables, traceparent=traceparent, business_id=business_id)
+        self._note_receipt(MessageReceipt(0, 0), before)
+        return started
 
     def deliver(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
         """Give a message to a subscription. Return a list with its process instance's key, if it took the message."""

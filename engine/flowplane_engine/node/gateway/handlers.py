@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.node.gateway.calls.attachments import AttachmentCalls
@@ -21,6 +22,7 @@ from flowplane_engine.node.gateway.calls.user_tasks import UserTaskCalls
 from flowplane_engine.node.gateway.calls.variable_changes import VariableChangeCalls
 
 if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
     from flowplane_engine.node.partitions.partition import Partition
 
 Handlers: TypeAlias = dict[str, Callable[[Any], Any]]
@@ -62,6 +64,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "UpdateJobTimeout": jobs.update_timeout,
         # The following calls are those of `own_protocol`.
         **AttachmentCalls(partition).handlers,
+        "RunCamunda7": partial(_run_camunda7, partition),
+        "StartCamunda7": partial(_run_camunda7, partition),
         "GetProcessXml": definitions.get_process_xml,
         "DeployPreviewed": deployments.deploy_previewed,
         "CheckUnused": deletions.check_unused,
@@ -100,3 +104,10 @@ def partition_handlers(partition: Partition) -> Handlers:
         "DeleteMessages": controls.delete_messages,
         "Purge": controls.purge,
     }
+
+
+async def _run_camunda7(partition: Partition, call: Camunda7Call) -> Found:
+    # Import lazily to save memory on the nodes of clusters that never get such a call.
+    from flowplane_engine.node.gateway.camunda7.dispatch import run_call  # noqa: PLC0415
+
+    return await run_call(partition, call)

@@ -337,6 +337,14 @@ class PartitionPurge(OwnMessage):
     pads: bool
 
 
+class Camunda7Call(OwnMessage):
+    """An encoded command of `node.gateway.camunda7.commands`, for the partition of this key."""
+
+    key: int
+    command: bytes
+    variables: bytes
+
+
 ATTACHMENT_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "BeginAttachment": (NewAttachment, AttachmentFound),
     "ContinueAttachment": (PieceTransfer, Done),
@@ -348,6 +356,8 @@ ATTACHMENT_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = 
 # Each call's request and response.
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     **ATTACHMENT_CALLS,
+    "RunCamunda7": (Camunda7Call, Found),
+    "StartCamunda7": (Camunda7Call, Found),
     "GetProcessXml": (Lookup, Found),
     "DeployPreviewed": (PreviewedDeployment, DeployedVersions),
     "CheckUnused": (Lookup, Done),

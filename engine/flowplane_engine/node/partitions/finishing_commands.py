@@ -29,6 +29,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.throw_error,
         Engine.update_job_retries,
         Engine.update_job_timeout,
+        Engine.work_on_external_task,
         # The engine refuses these itself unless an instance waits for them.
         Engine.broadcast_signal,
         Engine.correlate_message,

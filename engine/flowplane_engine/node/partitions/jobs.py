@@ -129,7 +129,9 @@ class JobDispatcher:
         for waiters in groups:
             for job_type in ready.keys() & waiters.by_type.keys():
                 line = [
-                    waiter for waiter in waiters.by_type[job_type] if waiter.promised is self or not waiter.is_promised
+                    waiter
+                    for waiter in waiters.by_type.get(job_type, ())
+                    if waiter.promised is self or not waiter.is_promised
                 ]
                 has_served = False
                 for place, waiter in enumerate(line):
@@ -188,7 +190,9 @@ class JobDispatcher:
                 began = time.monotonic()
             else:
                 began = None
-            jobs = self._host.execute(engine.activate_jobs, request.type, count, request.timeout_ms, request.worker)
+            jobs = self._host.execute(
+                engine.activate_jobs, request.type, count, request.timeout_ms, request.worker, request.keys
+            )
             is_full = False
             for job in jobs:
                 if is_full:

@@ -56,13 +56,14 @@ class ReadyJobs:
             replica.partition.jobs.shared = self.waiters
             replica.listeners.append(self._notice_change)
 
-    async def poll(self, request: JobRequest[T]) -> list[T]:
-        """Wait for jobs of any partition."""
-        if len(self._polled_at) < _MAX_SERVED_TYPES:
-            self._polled_at[_digest(request.type)] = time.monotonic()
+    async def poll(self, *requests: JobRequest[T]) -> list[T]:
+        """Wait for jobs of any partition. Of several requests, which must differ in their types, only one is served."""
+        for request in requests:
+            if len(self._polled_at) < _MAX_SERVED_TYPES:
+                self._polled_at[_digest(request.type)] = time.monotonic()
         if self._has_ended:
             return []
-        return await self.waiters.poll(Waiter(request))
+        return await self.waiters.poll(*map(Waiter, requests))
 
     def check_open(self) -> None:
         """Raise `Unavailable` after `end_waits`."""

@@ -44,6 +44,7 @@ class JobRequest(Generic[T]):
         describe: builds a job's description; called when the job is handed out.
         size_of: the bytes that a description takes.
         fetch: asks a partition that another node leads for a number of jobs.
+        keys: unless it is empty, only these jobs are activated. Such a request must not wait.
     """
 
     type: str
@@ -54,6 +55,7 @@ class JobRequest(Generic[T]):
     describe: Callable[[Engine, Job], T]
     size_of: Callable[[T], int]
     fetch: Callable[[int, int], Awaitable[list[HandedJob]]] | None = None
+    keys: tuple[int, ...] = ()
 
 
 class JobSource(Protocol):
@@ -69,6 +71,7 @@ class Waiter:
     Attributes:
         pending_jobs, pending_bytes: what is handed out or being fetched, and not yet with the worker.
         promised: the partition of this node that serves it next.
+        group: during a poll, the waiters for all of its job types. They enter and leave their queues together.
     """
 
     def __init__(
@@ -78,6 +81,7 @@ class Waiter:
         self.watch = watch
         self.pace = pace
         self.is_stream = watch is not None
+        self.group: tuple[Waiter, ...] = ()
         self.is_closed = False
         self.is_expired = False
         self.promised: JobSource | None = None
@@ -150,21 +154,30 @@ class Waiters:
         """Return the workers of all types."""
         return [waiter for waiters in self.by_type.values() for waiter in waiters]
 
-    async def poll(self, waiter: Waiter) -> list[Any]:
-        """Return the jobs of the first partition that hands out any, or none when the time is over."""
-        timer = asyncio.get_running_loop().call_later(waiter.request.wait_ms / 1000, self.expire, waiter)
+    async def poll(self, *group: Waiter) -> list[Any]:
+        """Return the first jobs that a partition hands out to one of a group, or none when the time is over."""
+        first = group[0]
+        for waiter in group:
+            waiter.group = group
+            waiter.has_news = first.has_news
+        timer = asyncio.get_running_loop().call_later(first.request.wait_ms / 1000, self.expire, first)
         try:
-            if not waiter.pending_jobs:
-                self.add(waiter)
-            await waiter.has_news.wait()
-            if waiter.error is not None and not waiter.arrived:
-                raise waiter.error
-            jobs = waiter.arrived
-            waiter.arrived = deque()
-            return [job.description for job in jobs]
+            if not first.pending_jobs:
+                self.add(first)
+            await first.has_news.wait()
+            for waiter in group:
+                if jobs := waiter.arrived:
+                    waiter.arrived = deque()
+                    return [job.description for job in jobs]
+            for waiter in group:
+                if waiter.error is not None:
+                    raise waiter.error
+            return []
         finally:
             timer.cancel()
-            self._close(waiter)
+            for waiter in group:
+                waiter.group = ()
+                self._close(waiter)
 
     async def stream(self, waiter: Waiter) -> AsyncGenerator[Any]:
         """Yield jobs as they appear, until the iterator is closed. The job in hand and later ones are released."""
@@ -193,27 +206,32 @@ class Waiters:
         if waiter.is_expired:
             waiter.has_news.set()
         elif not waiter.is_closed and waiter.error is None:
-            self.by_type.setdefault(waiter.request.type, {})[waiter] = None
-            self._offer(waiter.request.type)
+            group = waiter.group or (waiter,)
+            for member in group:
+                self.by_type.setdefault(member.request.type, {})[member] = None
+            for member in group:
+                self._offer(member.request.type)
 
     def note_served(self, waiter: Waiter) -> None:
         """Take a poll out of the queue, and move a stream to its end, so that all get their share."""
-        waiter.promised = None
-        self._remove(waiter)
+        for member in waiter.group or (waiter,):
+            member.promised = None
+            self._remove(member)
         if waiter.is_stream:
             self.by_type.setdefault(waiter.request.type, {})[waiter] = None
 
     def expire(self, waiter: Waiter) -> None:
         """End a poll without jobs, unless some are on their way."""
-        waiter.is_expired = True
-        self._remove(waiter)
-        if not waiter.pending_jobs:
+        for member in waiter.group:
+            member.is_expired = True
+            self._remove(member)
+        if not any(member.pending_jobs for member in waiter.group):
             waiter.has_news.set()
 
     def end_polls(self) -> None:
         """End every poll that is still waiting for jobs."""
         for waiter in self.list_all():
-            if not waiter.is_stream:
+            if not waiter.is_stream and not waiter.is_expired:
                 self.expire(waiter)
 
     def fail_all(self, error: Exception) -> None:

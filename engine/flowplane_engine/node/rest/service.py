@@ -117,7 +117,7 @@ class RestService:
         route.check_scopes(scopes)
         parameters = {}
         if query := head.target.partition("?")[2]:
-            parameters = _read_parameters(query, route.parameters)
+            parameters = read_parameters(query, (*COMMON_PARAMETERS, *route.parameters))
         respond = partial(self._respond, found, keys, parameters, head, scopes)
         if not route.is_transfer:
             return respond
@@ -188,10 +188,11 @@ def _read_key(text: str) -> int:
     return int(text)
 
 
-def _read_parameters(query: str, declared: tuple[str, ...]) -> dict[str, str]:
+def read_parameters(query: str, declared: tuple[str, ...]) -> dict[str, str]:
+    """Return the parameters of a query. Raises `Refused` for one that is not declared."""
     parameters: dict[str, str] = {}
     for name, value in parse_qsl(query, keep_blank_values=True):
-        if name not in (*COMMON_PARAMETERS, *declared):
+        if name not in declared:
             raise Refused(f"There is no query parameter {name[:100]!r}.", RpcStatus.INVALID_ARGUMENT)
         if parameters.setdefault(name, value) != value:
             raise Refused(f"The query parameter {name!r} has several values.", RpcStatus.INVALID_ARGUMENT)

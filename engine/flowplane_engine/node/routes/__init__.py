@@ -1,1 +1,1 @@
-"""Receives the requests below /view/v1 and /inbound. The node answers some, and passes the others to the view."""
+"""Receives the requests below /view/v1, /inbound and /engine-rest. The node answers some, and the view others."""

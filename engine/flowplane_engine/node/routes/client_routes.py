@@ -9,6 +9,6 @@ from flowplane_engine.protocol.routes.exported import read_view_routes
 
 
 def list_client_routes() -> list[Declaration]:
-    """Return the routes of all dialects, whether the node serves them or the view."""
+    """Return the routes of the node and the view. `Camunda7Routes` loads and journals its own at their first use."""
     own_rest_routes = [route for route in load_table().routes if route.process is Process.NODE]
     return [*own_rest_routes, *control_routes.list_routes(), *read_view_routes()]

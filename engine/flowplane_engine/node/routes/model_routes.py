@@ -6,12 +6,12 @@ import asyncio
 import time
 from base64 import b64decode, b64encode
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, cast
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
@@ -28,11 +28,9 @@ from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Proces
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
-    from flowplane_engine.node.partitions.partition import Partition
 
 # Flowplane waits 12 s for a response.
 _MIGRATION_SECONDS: Final = 4.0
-_CATCH_UP_SECONDS: Final = 5.0
 _SLICE_SECONDS: Final = 0.002
 # There is one thread, so that many previews slow down commands no more than a single preview does.
 _READER: Final = ThreadPoolExecutor(1, "preview")
@@ -93,7 +91,7 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
     A process with connectors also needs `workflows:write`, because a webhook's path is a credential.
     """
     key = request.key
-    state = (await _catch_up(request.node)).engine.state
+    state = (await catch_up(request.node)).engine.state
     name, content = read_deployed(state, key)
     kind, model_id, version = state.catalogue.deployed[key][0]
     _check_may_read(request, schemas.KINDS[kind], content)
@@ -117,7 +115,7 @@ async def get_bundle(request: GatewayRequest) -> schemas.Bundle:
 
     These are the versions that an instance would use now. A process with connectors also needs `workflows:write`.
     """
-    files, omissions = collect_bundle((await _catch_up(request.node)).engine.state, request.key)
+    files, omissions = collect_bundle((await catch_up(request.node)).engine.state, request.key)
     for content, file in files.items():
         _check_may_read(request, file["kind"], content)
     return {"files": list(files.values()), "omissions": omissions, "dialect": choose_dialect(files)}
@@ -153,16 +151,6 @@ def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
     return decoded
 
 
-async def _catch_up(node: Node) -> Partition:
-    """Return the first partition, once this node has all that was acknowledged."""
-    replica = node.replicas[FIRST_PARTITION]
-    with suppress(TimeoutError):
-        await asyncio.wait_for(replica.log.wait_for_acknowledged(), _CATCH_UP_SECONDS)
-        if node.is_ready:
-            return replica.partition
-    raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
-
-
 async def _preview(
     request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice, *, problems_only: bool
 ) -> schemas.DeploymentPreview:
@@ -174,7 +162,7 @@ async def _preview(
     for name, content in files.items():
         if uses_connectors(content) and not request.runs_connectors():
             previewer.warn(name, [SWITCHED_OFF])
-    first = await _catch_up(node)
+    first = await catch_up(node)
     previewer.plan(first.engine, first.memory_limits.find_common_format())
     is_complete = not problems_only and await _check_instances(node, previewer)
     for _, result in previewer.targets.values():

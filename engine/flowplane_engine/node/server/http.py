@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from flowplane_engine.node.server.limits import BUFFERED_FILES_BYTES, MEGABYTE
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.dialects import is_camunda7
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -98,7 +99,9 @@ class HttpResponse(NamedTuple):
 
 
 def describe_refusal(refusal: Refused, target: str) -> HttpResponse:
-    """Return the response to a refused request, as problem details (RFC 9457)."""
+    """Return the response to a refused request, as problem details (RFC 9457) unless its dialect has another form."""
+    if is_camunda7(target):
+        return _describe_exception(refusal)
     problem = {
         "type": "about:blank",
         "title": refusal.title,
@@ -108,6 +111,22 @@ def describe_refusal(refusal: Refused, target: str) -> HttpResponse:
     }
     body = json.dumps(problem).encode()
     return HttpResponse(refusal.status, body, "application/problem+json", refusal.headers, refusal.is_partly_done)
+
+
+def _describe_exception(refusal: Refused) -> HttpResponse:
+    """Camunda 7 names a Java exception, which a refusal may have as its title. Its clients know no status 409."""
+    status = refusal.status
+    kind = "RestException"
+    if refusal.title.endswith("Exception"):
+        kind = refusal.title
+    elif status in (HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND):
+        kind = "InvalidRequestException"
+    elif status is HTTPStatus.FORBIDDEN:
+        kind = "AuthorizationException"
+    elif status is HTTPStatus.CONFLICT:
+        status = HTTPStatus.BAD_REQUEST
+    body = json.dumps({"type": kind, "message": refusal.detail, "code": None}).encode()
+    return HttpResponse(status, body, headers=refusal.headers, is_partly_done=refusal.is_partly_done)
 
 
 # Gets a request's body, and raises nothing. Its task is cancelled when the client leaves.

@@ -56,6 +56,7 @@ class StartThrottle:
         rules: dict[str, Callable[[Any], bool]] = {
             "CreateProcessInstance": lambda _: True,
             "CreateProcessInstanceWithResult": lambda _: True,
+            "StartCamunda7": lambda _: True,
             "EvaluateConditions": lambda _: True,
             "PublishMessage": self._is_start_message,
             "CorrelateMessage": self._is_start_message,

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from contextlib import aclosing
+from contextlib import aclosing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.commands.jobs import MAX_WORKER_NAME_LENGTH
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
+    from collections.abc import AsyncGenerator, Callable, Iterable, Iterator
 
     from flowplane_engine.node.gateway.handlers import Handlers
 
@@ -37,16 +37,24 @@ class WorkerPresence:
         self._seen = set()
         return list(seen.union(self._waiting))[:_MAX_WORKERS]
 
-    async def _follow(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
-        worker = request.type[:_MAX_TYPE_LENGTH], request.worker[:MAX_WORKER_NAME_LENGTH]
-        if len(self._seen) < _MAX_WORKERS and all(worker):
-            self._seen.add(worker)
-        self._waiting[worker] += 1
+    @contextmanager
+    def waiting(self, job_types: Iterable[str], name: str) -> Iterator[None]:
+        """Count a worker as waiting for jobs of these types."""
+        workers = [(job_type[:_MAX_TYPE_LENGTH], name[:MAX_WORKER_NAME_LENGTH]) for job_type in job_types]
+        for worker in workers:
+            if len(self._seen) < _MAX_WORKERS and all(worker):
+                self._seen.add(worker)
+            self._waiting[worker] += 1
         try:
+            yield
+        finally:
+            for worker in workers:
+                self._waiting[worker] -= 1
+                if not self._waiting[worker]:
+                    del self._waiting[worker]
+
+    async def _follow(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
+        with self.waiting([request.type], request.worker):
             async with aclosing(handler(request)) as responses:
                 async for response in responses:
                     yield response
-        finally:
-            self._waiting[worker] -= 1
-            if not self._waiting[worker]:
-                del self._waiting[worker]

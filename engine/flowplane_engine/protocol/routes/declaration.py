@@ -37,6 +37,7 @@ class Since(NamedTuple):
 
 FIRST_REST: Final = Since("1.3.0")
 FIRST_SEARCHES: Final = Since("1.7.0")
+FIRST_CAMUNDA7: Final = Since("1.8.0")
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
@@ -80,7 +81,7 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
         is_public: a request below /v2 needs no token.
         audit_name: the operation under which the node journals a credential's request for the audit trail.
         has_dry_run: a body with `dry_run` changes nothing, so it is not journaled.
-        parameters: the query parameters of a route below /v2. Others are refused.
+        parameters: the query parameters of a route below /v2 or /engine-rest. Others are refused.
         forwarding: for a route below /v2 that has a body and that the view serves.
         is_transfer: a route below /v2 holds a whole file in memory, so only a few such requests run at once.
         max_body_bytes: a higher limit than usual for Flowplane's API, and for a route that a node answers.

@@ -8,6 +8,8 @@ from typing import Final
 
 VIEW_PREFIX: Final = "/view/v1/"
 REST_PREFIX: Final = "/v2"
+CAMUNDA7_PREFIX: Final = "/engine-rest"
+_CAMUNDA7_TARGET: Final = re.compile(f"/*{CAMUNDA7_PREFIX}([/?]|$)")
 _SLASHES: Final = re.compile("//+")
 
 
@@ -18,6 +20,8 @@ class Dialect(StrEnum):
     VIEW = "view"
     # The interface of the official clients, below /v2.
     REST = "rest"
+    # Camunda 7's interface, below /engine-rest.
+    CAMUNDA7 = "camunda7"
     # The interface for the control plane, which has an address of its own.
     MANAGEMENT = "management"
     # The routes that only a test engine has.
@@ -31,6 +35,10 @@ class Dialect(StrEnum):
                 path = _drop_extra_slashes(path)
                 if path.startswith(f"{REST_PREFIX}/"):
                     return path.removeprefix(REST_PREFIX)
+            case Dialect.CAMUNDA7:
+                if is_camunda7(path):
+                    path = _drop_extra_slashes(path).removeprefix(CAMUNDA7_PREFIX)
+                    return path.removeprefix("/engine/default") or "/"
             case Dialect.VIEW:
                 if path.startswith(VIEW_PREFIX):
                     return path.removeprefix(VIEW_PREFIX).strip("/")
@@ -39,6 +47,11 @@ class Dialect(StrEnum):
             case Dialect.TEST:
                 return _drop_extra_slashes(path)
         return ""
+
+
+def is_camunda7(target: str) -> bool:
+    """Return whether a request is one below /engine-rest."""
+    return _CAMUNDA7_TARGET.match(target) is not None
 
 
 def _drop_extra_slashes(path: str) -> str:

@@ -83,7 +83,7 @@ class Definitions:
         name = _shorten(process.name) or process.id
         row = event.key, process.id, event.version, name, now, first_step, event.xml
         execute("INSERT INTO definitions VALUES (?, ?, ?, ?, ?, ?, ?)", row)
-        by_id = _index_elements(event.xml)
+        by_id = index_elements(event.xml)
         process.resource_name = event.resource_name
         process.start_messages = event.start_messages
         store_details(self._database, process, by_id, first_step)
@@ -130,7 +130,7 @@ class Definitions:
                 if it.event and it.event.type is EventType.MESSAGE
             }
             with transaction(self._database):
-                store_details(self._database, process, _index_elements(xml), first_step)
+                store_details(self._database, process, index_elements(xml), first_step)
 
     def _read_first_step(self, key: int) -> int:
         (first_step,) = self._database.execute("SELECT first_step FROM definitions WHERE key = ?", (key,)).fetchone()
@@ -152,10 +152,11 @@ def read_step_xml(database: sqlite3.Connection, step: int) -> document.XmlElemen
     """Return a step's element in its file, which this parses. The flow of an ad hoc subprocess has none."""
     query = "SELECT xml, element_id FROM steps s CROSS JOIN definitions d ON d.key = s.definition WHERE s.id = ?"
     xml, element_id = database.execute(query, (step,)).fetchone()
-    return _index_elements(xml).get(element_id)
+    return index_elements(xml).get(element_id)
 
 
-def _index_elements(xml: bytes) -> dict[str, document.XmlElement]:
+def index_elements(xml: bytes) -> dict[str, document.XmlElement]:
+    """Parse a file, and return its elements by their ids."""
     return {document.attribute(it, "id"): it for it in document.parse_xml(xml).iter(f"{document.BPMN}*")}
 
 

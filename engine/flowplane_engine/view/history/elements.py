@@ -145,6 +145,8 @@ class Elements:
             self._execute(query, (event.key, root))
         elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
             self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
+            if root is not None:
+                self._execute("REPLACE INTO passed_business_ids VALUES (?)", (event.key,))
         for tag in event.tags:
             self._execute("INSERT OR IGNORE INTO tags VALUES (?, ?)", (event.key, tag))
         self.add_correlation_key(event.key, event.correlation_key)

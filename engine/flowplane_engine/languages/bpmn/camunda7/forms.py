@@ -67,7 +67,8 @@ def read_fields(source: Source, xml: XmlElement) -> list[FormField]:
                 source.warnings.add(xml, WarningCode.IGNORED_SETTING, warning)
         if _is_computed(document.attribute(field, "label")):
             source.warnings.add(xml, WarningCode.IGNORED_SETTING, f"has {subject}, whose label is not evaluated")
-        fields.append(FormField(name, kind, default))
+        options = [document.attribute(option, "id") for option in list_parts(field, "value")]
+        fields.append(FormField(name, kind, default, _read_constraints(field), options))
     return fields
 
 

@@ -38,6 +38,8 @@ class FormField(NamedTuple):
     id: str
     type: str
     default: JuelExpression | None
+    constraints: Mapping[str, str]
+    options: Sequence[str]
 
 
 @dataclass(slots=True, eq=False)

@@ -12,6 +12,7 @@ from flowplane_engine.node.gateway.access.token_exchange import TokenExchange, r
 from flowplane_engine.node.server.http import FileResponder, check_body_length, describe_refusal
 from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.dialects import is_camunda7
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
@@ -38,7 +39,7 @@ class BasicAccess:
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
         scheme, _, encoded = head.authorization.partition(" ")
-        if scheme.lower() == "bearer" or not head.target.startswith("/engine-rest/"):
+        if scheme.lower() == "bearer" or not is_camunda7(head.target):
             return self._service(head)
         if head.origin not in _NO_WEB_PAGE:
             # A browser remembers a password, and would add it to the requests of any page.

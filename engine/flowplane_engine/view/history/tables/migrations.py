@@ -147,6 +147,14 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM task_names WHERE key = old.key; END""",
         ),
     ),
+    # The called instances whose business id is their own, and not inherited. Only Camunda 7's models pass one.
+    40: Migration(
+        tables={"passed_business_ids": "(instance INTEGER PRIMARY KEY)"},
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_passed_business_id AFTER DELETE ON instances
+                BEGIN DELETE FROM passed_business_ids WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -1,0 +1,162 @@
+"""Messages and signals. The view finds who waits for a message, and the receiver's partition then triggers it."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from flowplane_engine.languages.variable_json import split
+from flowplane_engine.node.camunda7.instances import BusinessKey
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router, to_stored
+from flowplane_engine.node.gateway.camunda7.commands import Deliver, Start
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
+from flowplane_engine.protocol.camunda7.variables import read_value
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope, require_any
+
+if TYPE_CHECKING:
+    from flowplane_engine.protocol.types import Json
+
+_MAX_RECEIVERS: Final = 1000
+_MAX_LOOKUPS: Final = 10
+
+route = make_router(Scope.PUBLISH)
+
+
+class _MessageBody(Body):
+    message_name: Annotated[str, msgspec.Meta(min_length=1, max_length=999)]
+    business_key: BusinessKey | None = None
+    process_instance_id: str | int | None = None
+    correlation_keys: Variables = {}
+    local_correlation_keys: Variables = {}
+    process_variables: Variables = {}
+    all: bool = False
+    result_enabled: bool = False
+    variables_in_result_enabled: bool = False
+    without_tenant_id: bool = False
+
+
+class _SignalBody(Body):
+    name: str
+    variables: Variables = {}
+    without_tenant_id: bool = False
+
+
+class _Correlation:
+    """One message on its way. It is never buffered."""
+
+    def __init__(self, cluster: Cluster, body: _MessageBody) -> None:
+        self._cluster = cluster
+        self._body = body
+        self._variables = to_stored(body.process_variables)
+
+    async def send_to_one(self) -> list[Json]:
+        """A waiting instance goes before a start event."""
+        for _ in range(_MAX_LOOKUPS):
+            subscriptions, processes = await self._find_receivers(2)
+            if len(subscriptions or processes) > 1:
+                raise self._refuse("Several receivers match it. Narrow it down, or set `all`")
+            if not subscriptions:
+                if processes:
+                    return [await self._start(processes[0])]
+                raise self._refuse("No waiting instance and no start event matches it")
+            # If the instance has moved on since the lookup, it may wait for the same message again.
+            if results := await self._deliver(subscriptions[0]):
+                return results
+        raise Refused("Other messages kept reaching the receiver first. Try again.", HTTPStatus.SERVICE_UNAVAILABLE)
+
+    async def send_to_all(self) -> list[Json]:
+        """Each receiver gets a command of its own, so an error says how far the message has come."""
+        subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
+        if len(subscriptions) > _MAX_RECEIVERS:
+            raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
+        results = []
+        try:
+            for key in subscriptions:
+                results += await self._deliver(key)
+            for process_id in processes:
+                results += [await self._start(process_id)]
+        except (Refused, *NODE_ERRORS) as error:
+            if not results:
+                raise
+            progress = f"{len(results)} of {len(subscriptions) + len(processes)} receivers"
+            detail = f"The message has reached only {progress}. For the next: {describe_error(error, 'message').detail}"
+            raise Refused(detail, HTTPStatus.INTERNAL_SERVER_ERROR) from None
+        return results
+
+    async def _find_receivers(self, limit: int) -> tuple[list[int], list[str]]:
+        body = self._body
+        query = {
+            "eventName": body.message_name,
+            "businessKey": body.business_key,
+            "processInstanceId": body.process_instance_id,
+            "correlationKeys": _list_conditions(body.correlation_keys),
+            "localCorrelationKeys": _list_conditions(body.local_correlation_keys),
+            "maxResults": limit,
+        }
+        found = await self._cluster.read_view(f"POST {RECEIVERS_PATH}", body.message_name, query)
+        if body.process_instance_id is not None:
+            return found["subscriptions"], []
+        return found["subscriptions"], found["processes"]
+
+    async def _deliver(self, key: int) -> list[Json]:
+        command = Deliver(self._body.variables_in_result_enabled)
+        if execution := await self._cluster.run(key, command, self._variables):
+            return [_describe_result("Execution", "execution", execution)]
+        return []
+
+    async def _start(self, process_id: str) -> Json:
+        body = self._body
+        business_key = "" if body.business_key is None else str(body.business_key)
+        command = Start(process_id, 0, business_key, body.variables_in_result_enabled, message=body.message_name)
+        instance = await self._cluster.run(0, command, self._variables)
+        return _describe_result("ProcessDefinition", "processInstance", instance)
+
+    def _refuse(self, reason: str) -> Refused:
+        """Applications recognize this error by the name of Camunda 7's exception in its text."""
+        detail = f"MismatchingMessageCorrelationException: Cannot correlate message {self._body.message_name!r}."
+        return Refused(f"{detail} {reason}.", title="RestException")
+
+
+def _list_conditions(keys: Variables) -> list[Json]:
+    return [
+        {"name": name, "operator": "eq", "value": msgspec.Raw(read_value(name, variable)[0])}
+        for name, variable in keys.items()
+    ]
+
+
+def _describe_result(kind: str, member: str, content: bytes) -> Json:
+    receiver = split(content)
+    result: Json = {"resultType": kind, "execution": None, "processInstance": None, member: receiver}
+    if "variables" in receiver:
+        result["variables"] = receiver.pop("variables")
+    return result
+
+
+@route("POST", "/message")
+async def _correlate(request: Camunda7Request) -> list[Json] | None:
+    body = request.read(_MessageBody)
+    if body.variables_in_result_enabled:
+        require_any(request.scopes, (Scope.READ_INSTANCES,))
+        if not body.result_enabled:
+            raise Refused("variablesInResultEnabled needs resultEnabled.")
+    correlation = _Correlation(request.cluster, body)
+    if body.all:
+        results = await correlation.send_to_all()
+    else:
+        results = await correlation.send_to_one()
+    if body.result_enabled:
+        return results
+    return None
+
+
+@route("POST", "/signal")
+async def _broadcast(request: Camunda7Request) -> None:
+    body = request.read(_SignalBody)
+    signal = gateway.BroadcastSignalRequest(signalName=body.name, variables=to_stored(body.variables).decode())
+    await request.call("BroadcastSignal", signal)

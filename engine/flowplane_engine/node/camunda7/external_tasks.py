@@ -1,0 +1,222 @@
+"""The routes of workers."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Annotated, Final, Literal, TypeAlias
+
+import msgspec
+
+from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
+from flowplane_engine.core.commands.jobs import MAX_WORKER_NAME_LENGTH
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.node.camunda7.polling import Poll
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
+from flowplane_engine.node.gateway.arguments import limit_duration
+from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, ReadErrorDetails, Report
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
+
+if TYPE_CHECKING:
+    from flowplane_engine.protocol.types import Json
+
+_MAX_WAIT_MS: Final = 1_800_000
+_MAX_TASKS: Final = 1000
+_MAX_TOPICS: Final = 1000
+
+_Duration: TypeAlias = Annotated[int, msgspec.Meta(gt=0)]
+_Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
+
+route = make_router(Scope.WORK_JOBS)
+
+
+class _WorkerBody(Body):
+    # The Python client sends a string when it fetches, and a number when it completes.
+    worker_id: Annotated[str, msgspec.Meta(min_length=1, max_length=MAX_WORKER_NAME_LENGTH)] | int
+
+    @property
+    def worker(self) -> str:
+        return str(self.worker_id)
+
+
+class _Topic(Body):
+    topic_name: Annotated[str, msgspec.Meta(min_length=1)]
+    lock_duration: _Duration
+    variables: frozenset[str] | None = None
+    local_variables: bool = False
+    deserialize_values: bool = False
+    include_extension_properties: bool = False
+    # No task has a tenant, so this holds for all.
+    without_tenant_id: bool = False
+    business_key: str = ""
+    process_definition_id: str = ""
+    process_definition_id_in: list[str] = []
+    process_definition_key: str = ""
+    process_definition_key_in: list[str] = []
+    process_definition_version_tag: str = ""
+    process_variables: dict[str, str | int | float | bool | None] = {}
+
+    def list_filters(self) -> Json:
+        filters = {
+            "businessKey": self.business_key,
+            "processDefinitionId": self.process_definition_id,
+            "processDefinitionIdIn": self.process_definition_id_in,
+            "processDefinitionKey": self.process_definition_key,
+            "processDefinitionKeyIn": self.process_definition_key_in,
+            "processDefinitionVersionTag": self.process_definition_version_tag,
+            "anyProcessVariable": self.process_variables,
+        }
+        return {name: value for name, value in filters.items() if value}
+
+
+class _Order(Body):
+    sort_by: Literal["createTime"]
+    sort_order: Literal["asc", "desc"]
+
+
+class _FetchBody(_WorkerBody):
+    max_tasks: _Count
+    topics: Annotated[list[msgspec.Raw], msgspec.Meta(max_length=_MAX_TOPICS)] = []
+    async_response_timeout: Annotated[int, msgspec.Meta(ge=0, le=_MAX_WAIT_MS)] = 0
+    use_priority: bool = False
+    sorting: list[_Order] = []
+
+
+class _CompletionBody(_WorkerBody):
+    variables: Variables = {}
+    local_variables: Variables = {}
+
+
+class _FailureBody(_CompletionBody):
+    error_message: str = ""
+    error_details: str = ""
+    retries: _Count = 0
+    retry_timeout: Annotated[int, msgspec.Meta(ge=0)] = 0
+
+
+class _ErrorBody(_WorkerBody):
+    error_code: str | int
+    error_message: str = ""
+    variables: Variables = {}
+
+
+class _LockBody(_WorkerBody):
+    lock_duration: _Duration
+
+
+class _ExtensionBody(_WorkerBody):
+    new_duration: _Duration
+
+
+class RetriesBody(Body):
+    """The retries of an external task or a job."""
+
+    retries: _Count
+
+
+@route("POST", "/external-task/fetchAndLock")
+async def _fetch_and_lock(request: Camunda7Request) -> bytes:
+    body = request.read(_FetchBody)
+    limit = min(body.max_tasks, _MAX_TASKS)
+    topics = [read_object(bytes(content), _Topic) for content in body.topics]
+    # As in Camunda 7, the last entry for a topic counts.
+    by_name = {topic.topic_name: topic for topic in topics}
+    if NATIVE_USER_TASK_TYPE in by_name:
+        raise Refused("User tasks are not external tasks. Find them at /task.")
+    if not limit:
+        return b"[]"
+    order = msgspec.to_builtins(body.sorting)
+    if body.use_priority or not order:
+        order.insert(0, {"sortBy": "priority", "sortOrder": "desc"})
+    fetches = []
+    queries = {}
+    for name, topic in by_name.items():
+        fetches.append(_make_fetch(topic, body.worker, limit))
+        filters = topic.list_filters()
+        if filters or body.sorting:
+            queries[name] = filters | {"topicName": name, "sorting": order}
+    with request.cluster.presence.waiting(by_name, body.worker):
+        tasks = await Poll(request.cluster, fetches, queries, limit).run(body.async_response_timeout)
+    return b"[%b]" % b",".join(task.content for task in tasks)
+
+
+def _make_fetch(topic: _Topic, worker: str, limit: int) -> Fetch:
+    return Fetch(
+        topic.topic_name,
+        worker,
+        limit_duration(topic.lock_duration),
+        limit,
+        names=topic.variables,
+        is_local=topic.local_variables,
+        deserializes=topic.deserialize_values,
+        has_properties=topic.include_extension_properties,
+    )
+
+
+@route("POST", "/external-task/{id}/complete")
+async def _complete(request: Camunda7Request) -> None:
+    body = request.read(_CompletionBody)
+    work = ExternalWork(
+        ExternalAction.COMPLETE, body.worker, to_stored(body.variables), to_stored(body.local_variables)
+    )
+    await request.cluster.run(request.key, Report(work))
+
+
+@route("POST", "/external-task/{id}/failure")
+async def _fail(request: Camunda7Request) -> None:
+    body = request.read(_FailureBody)
+    work = ExternalWork(
+        ExternalAction.FAIL,
+        body.worker,
+        to_stored(body.variables),
+        to_stored(body.local_variables),
+        retries=body.retries,
+        duration_ms=limit_duration(body.retry_timeout),
+        message=body.error_message,
+        details=body.error_details,
+    )
+    await request.cluster.run(request.key, Report(work))
+
+
+@route("POST", "/external-task/{id}/bpmnError")
+async def _throw_error(request: Camunda7Request) -> None:
+    body = request.read(_ErrorBody)
+    code = str(body.error_code)
+    work = ExternalWork(
+        ExternalAction.THROW, body.worker, to_stored(body.variables), code=code, message=body.error_message
+    )
+    await request.cluster.run(request.key, Report(work))
+
+
+@route("POST", "/external-task/{id}/lock")
+async def _lock(request: Camunda7Request) -> None:
+    body = request.read(_LockBody)
+    await request.cluster.run(request.key, Lock(body.worker, limit_duration(body.lock_duration)))
+
+
+@route("POST", "/external-task/{id}/extendLock")
+async def _extend_lock(request: Camunda7Request) -> None:
+    body = request.read(_ExtensionBody)
+    work = ExternalWork(ExternalAction.EXTEND, body.worker, duration_ms=limit_duration(body.new_duration))
+    await request.cluster.run(request.key, Report(work))
+
+
+@route("POST", "/external-task/{id}/unlock")
+async def _unlock(request: Camunda7Request) -> None:
+    await request.cluster.run(request.key, Report(ExternalWork(ExternalAction.UNLOCK)))
+
+
+# This resolves incidents, which a worker's scope does not allow.
+@route("PUT", "/external-task/{id}/retries", scopes=(Scope.WRITE_INSTANCES,))
+async def _set_retries(request: Camunda7Request) -> None:
+    work = ExternalWork(ExternalAction.SET_RETRIES, retries=request.read(RetriesBody).retries)
+    await request.cluster.run(request.key, Report(work))
+
+
+@route("GET", "/external-task/{id}/errorDetails", scopes=(Scope.READ_INSTANCES, Scope.WORK_JOBS))
+async def _get_error_details(request: Camunda7Request) -> HttpResponse | None:
+    if details := await request.cluster.run(request.key, ReadErrorDetails()):
+        headers = (("x-content-type-options", "nosniff"),)
+        return HttpResponse(HTTPStatus.OK, details, "text/plain; charset=utf-8", headers)
+    return None

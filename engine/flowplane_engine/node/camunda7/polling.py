@@ -1,0 +1,218 @@
+"""Fetches and locks the external tasks of several topics, from all partitions.
+
+A fetch first takes what this node's replicas show as ready. If that is nothing, it waits among the node's other
+workers, so that a task is locked in the batch that creates it. Only the view can apply a topic's filter without
+reading the whole queue, so it names the candidates of such a topic.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from itertools import islice
+from operator import itemgetter
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+import msgspec
+from msgspec.structs import replace
+
+from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
+from flowplane_engine.core.partitioning import FIRST_PARTITION, PARTITION_SHIFT, partition_of_key
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.gateway.camunda7.commands import Fetch, LockedTask, Report
+from flowplane_engine.node.gateway.camunda7.external_tasks import make_request
+from flowplane_engine.node.gateway.catching_up import catch_up
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
+from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES, HandedJob
+from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.node.camunda7.request import Cluster
+    from flowplane_engine.protocol.types import Json
+
+# A longer wait gives this node's replicas the time to show what was acknowledged before it.
+_SHORT_WAIT_MS: Final = 1000
+_FILTER_INTERVAL_MS: Final = 500
+# Other workers with the same filter may lock the first candidates.
+_SPARE_CANDIDATES: Final = 100
+# Each answer may be as large as a whole response.
+_CALLS_AT_ONCE: Final = 4
+
+# A task with a lower rank goes first.
+_Rank: TypeAlias = tuple[int, ...]
+
+_decode_tasks = msgspec.msgpack.Decoder(list[LockedTask]).decode
+
+
+@dataclass(slots=True, eq=False)
+class _Source:
+    """The ready tasks of one topic on one partition, with the rank of each."""
+
+    partition: int
+    fetch: Fetch
+    ranks: list[_Rank]
+
+
+class Poll:
+    """One request of a worker."""
+
+    def __init__(self, cluster: Cluster, topics: list[Fetch], queries: dict[str, Json], limit: int) -> None:
+        """`queries` has what the view is asked, for each topic with a filter or an order."""
+        self._cluster = cluster
+        self._node = cluster.node
+        self._topics = topics
+        self._queries = queries
+        self._limit = limit
+
+    async def run(self, wait_ms: int) -> list[LockedTask]:
+        """Return locked tasks as soon as there are any, or none when the time is over."""
+        deadline = time.monotonic() + wait_ms / 1000
+        is_short = wait_ms < _SHORT_WAIT_MS
+        if is_short:
+            for partition in self._node.replicas:
+                await catch_up(self._node, partition)
+        while True:
+            self._node.ready_jobs.check_open()
+            if tasks := await self._take_ready(must_reach_all=is_short):
+                return tasks
+            remaining_ms = int((deadline - time.monotonic()) * 1000)
+            if remaining_ms <= 0:
+                return []
+            if not self._queries:
+                return await self._wait(remaining_ms)
+            if tasks := await self._wait(min(remaining_ms, _FILTER_INTERVAL_MS)):
+                return tasks
+
+    async def _take_ready(self, *, must_reach_all: bool) -> list[LockedTask]:
+        sources = await self._list_sources()
+        if not sources:
+            return []
+        # Once a leader is asked, its answer must be read even if the worker leaves, or the tasks would stay locked.
+        taking = self._cluster.background.start(self._take_from(sources))
+        try:
+            tasks, errors = await asyncio.shield(taking)
+        except asyncio.CancelledError:
+            taking.add_done_callback(self._release_taken)
+            raise
+        for error in errors:
+            if not tasks and (must_reach_all or not _is_passing(error)):
+                raise error
+        return tasks
+
+    async def _list_sources(self) -> list[_Source]:
+        now = self._node.clock.read_ms()
+        sources = []
+        for fetch in self._topics:
+            ready = []
+            for replica in self._node.replicas.values():
+                if count := min(replica.state.count_available(fetch.topic, now), self._limit):
+                    ready.append(_Source(replica.id, fetch, _rank_first(replica.state, fetch.topic, count)))
+            if ready and fetch.topic in self._queries:
+                ready = await self._narrow(ready, self._queries[fetch.topic])
+            sources += ready
+        # Among equals, chance decides, so that a long queue does not starve the others.
+        random.shuffle(sources)
+        return sources
+
+    async def _narrow(self, sources: list[_Source], query: Json) -> list[_Source]:
+        """Return the sources of one topic with only the tasks that the view finds."""
+        paused = sorted(self._node.replicas[FIRST_PARTITION].state.paused)
+        query = query | {"notPaused": paused, "maxResults": self._limit + _SPARE_CANDIDATES}
+        candidates = await self._cluster.read_view(f"POST {CANDIDATES_PATH}", body=query)
+        narrowed = []
+        for source in sources:
+            own = [task for task in candidates if partition_of_key(task["key"]) == source.partition]
+            if own:
+                fetch = replace(source.fetch, keys=tuple(task["key"] for task in own))
+                ranks = [_rank_candidate(task, query["sorting"]) for task in own[: len(source.ranks)]]
+                narrowed.append(_Source(source.partition, fetch, ranks))
+        return narrowed
+
+    async def _take_from(self, sources: list[_Source]) -> tuple[list[LockedTask], list[BaseException]]:
+        """Ask several sources at once, so that their locks share a batch."""
+        ranked: list[tuple[_Rank, LockedTask]] = []
+        errors = []
+        size = 0
+        while sources and len(ranked) < self._limit and size < MAX_RESPONSE_BYTES:
+            shares = _divide(sources, self._limit - len(ranked))
+            sources = [source for source in sources if source not in shares]
+            calls = [self._ask(source.fetch, source.partition, count) for source, count in shares.items()]
+            for source, result in zip(shares, await asyncio.gather(*calls, return_exceptions=True), strict=True):
+                if isinstance(result, BaseException):
+                    errors.append(result)
+                else:
+                    ranked += zip(source.ranks, result, strict=False)
+                    size += sum(len(task.content) for task in result)
+        return [task for _, task in sorted(ranked, key=itemgetter(0))], errors
+
+    async def _ask(self, fetch: Fetch, partition: int, limit: int) -> list[LockedTask]:
+        if self._node.find_leader(partition) is None:
+            raise Unavailable(f"Partition {partition} has no leader. Try again soon.")
+        return _decode_tasks(await self._cluster.run(partition << PARTITION_SHIFT, replace(fetch, limit=limit)))
+
+    async def _wait(self, wait_ms: int) -> list[LockedTask]:
+        requests = []
+        for fetch in self._topics:
+            if fetch.topic not in self._queries:
+                request = make_request(fetch, wait_ms)
+                request.fetch = partial(self._fetch_remote, fetch)
+                requests.append(request)
+        if requests:
+            return await self._node.ready_jobs.poll(*requests)
+        await asyncio.sleep(wait_ms / 1000)
+        return []
+
+    async def _fetch_remote(self, fetch: Fetch, partition: int, limit: int) -> list[HandedJob]:
+        try:
+            tasks = await self._ask(fetch, partition, limit)
+        except (Unavailable, Refused) as error:
+            if _is_passing(error):
+                return []
+            raise
+        return [HandedJob(task.key, task.deadline, task, len(task.content), self._release) for task in tasks]
+
+    def _release_taken(self, taking: asyncio.Task[tuple[list[LockedTask], list[BaseException]]]) -> None:
+        if not taking.cancelled():
+            tasks, _ = taking.result()
+            for task in tasks:
+                self._release(task)
+
+    def _release(self, task: LockedTask | HandedJob) -> None:
+        self._cluster.background.start(self._unlock(task.key, task.deadline))
+
+    async def _unlock(self, key: int, deadline: int) -> None:
+        """If this fails, the deadline frees the task."""
+        with suppress(Refused, *NODE_ERRORS):
+            await self._cluster.run(key, Report(ExternalWork(ExternalAction.UNLOCK, deadline=deadline)))
+
+
+def _rank_first(state: State, topic: str, count: int) -> list[_Rank]:
+    """Of the tasks on disk, only the highest priority is known."""
+    queue = state.ready_jobs[topic]
+    if queue.paged:
+        return [(-state.find_top_priority(topic),)] * count
+    return [(-job.priority,) for job in queue.list_first(count)]
+
+
+def _rank_candidate(task: Json, orders: list[Json]) -> _Rank:
+    signs = {"asc": 1, "desc": -1}
+    return tuple(signs[order["sortOrder"]] * task[order["sortBy"]] for order in orders)
+
+
+def _divide(sources: list[_Source], limit: int) -> dict[_Source, int]:
+    """Return the next sources to ask, each with its share of the `limit` first tasks."""
+    ranked = sorted(((rank, source) for source in sources for rank in source.ranks), key=itemgetter(0))
+    shares = Counter(source for _, source in ranked[:limit])
+    return dict(islice(shares.items(), _CALLS_AT_ONCE))
+
+
+def _is_passing(error: BaseException) -> bool:
+    """Return whether a waiting worker can outlast an error, such as a change of leader."""
+    return isinstance(error, Unavailable) or (isinstance(error, Refused) and error.rpc_status is RpcStatus.UNAVAILABLE)

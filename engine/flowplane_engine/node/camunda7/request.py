@@ -1,0 +1,150 @@
+"""What the handler of a route works with. A body's member that the engine cannot follow is refused by name."""
+
+from __future__ import annotations
+
+import codecs
+from dataclasses import dataclass
+from functools import cache
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from urllib.parse import quote
+
+import msgspec
+
+from flowplane_engine.languages.variable_json import NO_VARIABLES, split
+from flowplane_engine.node.gateway.arguments import read_variables
+from flowplane_engine.node.gateway.camunda7.commands import Command, Start
+from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
+from flowplane_engine.node.rest.request import read_view_response
+from flowplane_engine.node.server.http import HttpHead, HttpResponse
+from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_id
+from flowplane_engine.protocol.camunda7.variables import TypedValue, store_variables
+from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.rest.request import AskView
+    from flowplane_engine.node.view_host.worker_presence import WorkerPresence
+    from flowplane_engine.protocol.requests import Scope
+    from flowplane_engine.support.tasks import BackgroundTasks
+
+Variables: TypeAlias = dict[str, TypedValue]
+_Body = TypeVar("_Body", bound="Body")
+
+# Clients send the options that their users have not set with these values.
+_UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
+
+
+class Body(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):
+    """A JSON object in a request."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cluster:
+    """The cluster, as this node reaches it."""
+
+    node: Node
+    handlers: Handlers
+    view: AskView | None
+    presence: WorkerPresence
+    background: BackgroundTasks
+
+    async def run(self, key: int, command: Command, variables: bytes = NO_VARIABLES) -> bytes:
+        """Run a command on the partition of a key. A start goes to any partition."""
+        name = "StartCamunda7" if isinstance(command, Start) else "RunCamunda7"
+        found: Found = await self.handlers[name](Camunda7Call(key, msgspec.msgpack.encode(command), variables))
+        return found.content
+
+    async def ask_view(self, route: str, name: str = "", query: str = "", body: bytes = b"") -> HttpResponse:
+        """Return what a route of the view says, once the view has all acknowledged commands. Raises `Refused`."""
+        if self.view is None:
+            raise Refused(NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
+        target = f"{REST_TARGET}{quote(name, safe='')}?{query}"
+        return await read_view_response(await self.view(ClientRequest("GET", target, body, None, rest_route=route)))
+
+    async def read_view(self, route: str, name: str = "", body: object = None) -> Any:
+        """Like `ask_view`, with JSON values in both directions."""
+        response = await self.ask_view(route, name, body=msgspec.json.encode(body or {}))
+        return msgspec.json.decode(response.body)
+
+
+@dataclass(slots=True)
+class Camunda7Request:
+    """A request. `names` are the variable segments of its path, and `scopes` those of its token, if that has any."""
+
+    cluster: Cluster
+    head: HttpHead
+    names: tuple[str, ...]
+    parameters: dict[str, str]
+    scopes: frozenset[str] | None
+    content: bytes
+
+    @property
+    def key(self) -> int:
+        """The key in the path's id. Raises `Refused`."""
+        key = read_id(self.names[0])
+        if key == UNKNOWN_KEY:
+            raise Refused(f"Nothing has the id {self.names[0][:100]!r}.", HTTPStatus.NOT_FOUND)
+        return key
+
+    def read(self, kind: type[_Body]) -> _Body:
+        """Return the JSON body. Raises `Refused`."""
+        return read_object(self.content, kind)
+
+    def read_flag(self, name: str, *, default: bool = False) -> bool:
+        """Return a query parameter that is true or false. Raises `Refused`."""
+        text = self.parameters.get(name, str(default)).lower()
+        if text not in ("true", "false"):
+            raise Refused(f"The query parameter {name} is true or false.")
+        return text == "true"
+
+    def refuse_flags(self, *names: str) -> None:
+        """Raise `Refused` if one of these query parameters is true."""
+        for name in names:
+            if self.read_flag(name):
+                raise Refused(f"This engine cannot follow {name}=true. Nothing was changed.")
+
+    def call(self, name: str, message: Any) -> Any:
+        """Make a call of the gateway, and return its awaitable response."""
+        return self.cluster.handlers[name](message)
+
+
+def make_router(*scopes: Scope) -> Router[Camunda7Request]:
+    """Return a router for routes that the node serves, to a token with one of these scopes."""
+    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, process=Process.NODE, scopes=scopes)
+
+
+def to_stored(variables: Variables) -> bytes:
+    """Return a body's variables for a command. Raises `Refused`."""
+    return read_variables(store_variables(variables).decode())
+
+
+def read_object(content: bytes, kind: type[_Body]) -> _Body:
+    """Return a JSON object as this kind. A member that is null counts as missing. Raises `Refused`."""
+    known = _list_members(kind)
+    members = {}
+    try:
+        # Raw values are not checked for their encoding.
+        text = content.removeprefix(codecs.BOM_UTF8).decode().strip()
+        if text in ("", "null"):
+            text = "{}"
+        for name, value in split(text).items():
+            written = bytes(value)
+            if written == b"null":
+                continue
+            if name in known:
+                members[name] = value
+            elif b"".join(written.split()) not in _UNSET_VALUES:
+                raise Refused(f"This engine cannot follow {name[:100]!r} here. It takes: {', '.join(known)}.")
+        return msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise Refused(f"The body is not valid: {error}.") from None
+
+
+@cache
+def _list_members(kind: type[Body]) -> tuple[str, ...]:
+    return tuple(field.encode_name for field in msgspec.structs.fields(kind))

@@ -1,0 +1,109 @@
+"""Finds the route of a request, checks its token, and turns results and errors into responses."""
+
+from __future__ import annotations
+
+from functools import cache, partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
+from flowplane_engine.node.camunda7 import definitions, events, external_tasks, instances, tasks, variables
+from flowplane_engine.node.camunda7.request import Camunda7Request, Cluster
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.rest.service import check_access, read_parameters
+from flowplane_engine.node.server.http import HttpResponse, describe_refusal
+from flowplane_engine.node.server.trace_context import TRACEPARENT
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Route
+from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, Dialect
+from flowplane_engine.protocol.routes.exported import read_view_routes
+from flowplane_engine.protocol.routes.table import Match, RouteTable
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.scopes import Authorize
+    from flowplane_engine.node.server.http import HttpHead, Responder
+
+_ROUTERS: Final = (definitions.route, instances.route, variables.route, external_tasks.route, tasks.route, events.route)
+# In the place of an id, these words name operations that the engine lacks.
+_OPERATIONS: Final = frozenset({"key", "registered", "report", "statistics", "topic-names"})
+_WHAT_IS_SERVED: Final = 'The manual\'s page "Camunda 7 routes" lists the operations that it has, and those it lacks.'
+
+
+@cache
+def load_table() -> RouteTable[Route[Camunda7Request]]:
+    """Return all routes below /engine-rest, whether the node serves them or the view."""
+    routes = [route for router in _ROUTERS for route in router.routes]
+    for declared in read_view_routes():
+        if declared.dialect is Dialect.CAMUNDA7:
+            handler = partial(_forward, f"{declared.method} {declared.path}")
+            routes.append(Route(**msgspec.structs.asdict(declared), handler=handler))
+    # "process-definition/key/xml" asks for the process named xml.
+    routes.sort(key=lambda route: "/key/" not in route.path)
+    return RouteTable(Dialect.CAMUNDA7, routes)
+
+
+def find_route(method: str, path: str) -> Match[Route[Camunda7Request]]:
+    """Return the route for a path from `Dialect.read_path`. Raises `Refused`."""
+    found = load_table().find(method, path)
+    if found is None or ("{id}" in found.route.path and found.names[0] in _OPERATIONS):
+        # A 404 would tell the client that the thing that it asks for does not exist.
+        detail = f"This engine has no {method} {CAMUNDA7_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
+        raise Refused(detail, RpcStatus.UNIMPLEMENTED)
+    return found
+
+
+class Camunda7Service:
+    """Serves the routes. A handler returns a response, or JSON as bytes or as a value, or nothing for no content."""
+
+    def __init__(self, cluster: Cluster, authorize: Authorize | None) -> None:
+        """`authorize` checks the authorization header; None allows all."""
+        self._cluster = cluster
+        self._authorize = authorize
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `Refused`."""
+        scopes = check_access(head, self._authorize)
+        found = find_route("GET" if head.method == "HEAD" else head.method, Dialect.CAMUNDA7.read_path(head.target))
+        found.route.check_scopes(scopes)
+        limits = self._cluster.node.replicas[FIRST_PARTITION].partition.memory_limits
+        if limits.find_common_format() < FLOW_CONTROL_FORMAT:
+            reason = f"This API needs release {FIRST_CAMUNDA7.release} on all nodes. Try again after the upgrade."
+            raise Refused(reason, RpcStatus.UNAVAILABLE)
+        parameters = {}
+        query = head.target.partition("?")[2]
+        if query and found.route.process is Process.NODE:
+            parameters = read_parameters(query, found.route.parameters)
+        return partial(self._respond, found, head, parameters, scopes)
+
+    async def _respond(
+        self,
+        found: Match[Route[Camunda7Request]],
+        head: HttpHead,
+        parameters: dict[str, str],
+        scopes: frozenset[str] | None,
+        content: bytes,
+    ) -> HttpResponse:
+        TRACEPARENT.set(head.traceparent)
+        request = Camunda7Request(self._cluster, head, found.names, parameters, scopes, content)
+        try:
+            return _describe_result(await found.route.handler(request))
+        except Exception as error:  # noqa: BLE001 - the client always gets a response
+            return describe_refusal(describe_error(error, found.route.name), head.target)
+
+
+def _describe_result(result: object) -> HttpResponse:
+    if result is None or result == b"":
+        return HttpResponse(HTTPStatus.NO_CONTENT)
+    if isinstance(result, HttpResponse):
+        return result
+    if isinstance(result, bytes):
+        return HttpResponse(HTTPStatus.OK, result)
+    return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
+
+
+async def _forward(route: str, request: Camunda7Request) -> HttpResponse:
+    query = request.head.target.partition("?")[2]
+    return await request.cluster.ask_view(route, "".join(request.names), query, request.content)

@@ -1,0 +1,92 @@
+"""The commands of a task list, and the forms of its tasks."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, to_stored
+from flowplane_engine.node.gateway.camunda7.commands import CompleteTask, ReadVariables
+from flowplane_engine.node.gateway.own_protocol import Found, Lookup, UserTaskChange
+from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.requests import Scope
+
+if TYPE_CHECKING:
+    from flowplane_engine.protocol.types import Json
+
+_READERS: Final = (Scope.READ_INSTANCES, Scope.WORK_USER_TASKS)
+
+route = make_router(Scope.WORK_USER_TASKS)
+
+
+class _UserBody(Body):
+    user_id: str | int = ""
+
+
+class _CompletionBody(Body):
+    variables: Variables = {}
+    with_variables_in_return: bool = False
+
+
+@route("POST", "/task/{id}/claim")
+async def _claim(request: Camunda7Request) -> None:
+    user = str(request.read(_UserBody).user_id)
+    change = with_statuses(request.cluster.handlers["ChangeUserTask"])
+    try:
+        await change(UserTaskChange(request.key, {"assignee": user}, only_if_unassigned=bool(user)))
+    except Refused as error:
+        if error.rpc_status is not RpcStatus.FAILED_PRECONDITION or not user:
+            raise
+        # A listener's denial has the same status. Task lists recognize a lost race by Camunda 7's status and type.
+        found: Found = await request.call("GetUserTask", Lookup(request.key))
+        if msgspec.json.decode(found.content)["assignee"] in (None, user):
+            raise
+        raise Refused(error.detail, HTTPStatus.INTERNAL_SERVER_ERROR, "TaskAlreadyClaimedException") from None
+
+
+@route("POST", "/task/{id}/unclaim")
+async def _unclaim(request: Camunda7Request) -> None:
+    await request.call("ChangeUserTask", UserTaskChange(request.key, {"assignee": ""}))
+
+
+@route("POST", "/task/{id}/assignee")
+async def _assign(request: Camunda7Request) -> None:
+    user = str(request.read(_UserBody).user_id)
+    await request.call("ChangeUserTask", UserTaskChange(request.key, {"assignee": user}))
+
+
+@route("POST", "/task/{id}/complete")
+async def _complete(request: Camunda7Request, *, is_from_form: bool = False) -> bytes:
+    body = request.read(_CompletionBody)
+    completion = CompleteTask(body.with_variables_in_return, is_from_form)
+    return await request.cluster.run(request.key, completion, to_stored(body.variables))
+
+
+@route("POST", "/task/{id}/submit-form")
+async def _submit_form(request: Camunda7Request) -> bytes:
+    return await _complete(request, is_from_form=True)
+
+
+@route("GET", "/task/{id}/form", scopes=_READERS)
+async def _get_form(request: Camunda7Request) -> Json:
+    task = await request.cluster.read_view("GET /task/{id}", request.names[0])
+    return {"key": task["formKey"], "camundaFormRef": task["camundaFormRef"], "contextPath": None}
+
+
+@route("GET", "/task/{id}/deployed-form", scopes=_READERS)
+async def _get_deployed_form(request: Camunda7Request) -> bytes:
+    found: Found = await request.call("GetUserTaskForm", Lookup(request.key))
+    if not found.content:
+        raise Refused(f"The task {request.key} refers to no deployed form.", HTTPStatus.NOT_FOUND)
+    return str(msgspec.json.decode(found.content)["schema"]).encode()
+
+
+@route("GET", "/task/{id}/form-variables", scopes=_READERS, parameters=("variableNames", "deserializeValues"))
+async def _get_form_variables(request: Camunda7Request) -> bytes:
+    names = tuple(filter(None, request.parameters.get("variableNames", "").split(",")))
+    deserializes = request.read_flag("deserializeValues", default=True)
+    command = ReadVariables(of_task=True, is_local=False, deserializes=deserializes, names=names, of_form=True)
+    return await request.cluster.run(request.key, command)

@@ -1,0 +1,122 @@
+"""What a `Camunda7Call` asks of a partition's leader. The call's key names the task or the instance.
+
+Nodes of neighbouring releases exchange these, so a new field has a default.
+"""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+import msgspec
+
+from flowplane_engine.core.commands.external_tasks import ExternalWork
+
+
+class _Command(msgspec.Struct, tag=True, omit_defaults=True):
+    pass
+
+
+class Fetch(_Command):
+    """Locks up to `limit` tasks of a topic without waiting, and returns a list of `LockedTask`.
+
+    Attributes:
+        names: of the variables that the worker gets. None stands for all.
+        keys: unless it is empty, only these tasks are locked, in this order.
+    """
+
+    topic: str
+    worker: str
+    lock_ms: int
+    limit: int
+    names: frozenset[str] | None = None
+    is_local: bool = False
+    deserializes: bool = False
+    has_properties: bool = False
+    keys: tuple[int, ...] = ()
+
+
+class LockedTask(msgspec.Struct, array_like=True):
+    """An external task, with its JSON for the worker."""
+
+    key: int
+    deadline: int
+    content: bytes
+
+
+class Lock(_Command):
+    """Locks one external task."""
+
+    worker: str
+    lock_ms: int
+
+
+class Report(_Command):
+    """Changes an external task."""
+
+    work: ExternalWork
+
+
+class ReadErrorDetails(_Command):
+    """Asks for the details of an external task's last failure."""
+
+
+class Start(_Command):
+    """Starts an instance, at the start event of a message if one is named."""
+
+    process_id: str
+    process_key: int
+    business_key: str
+    returns_variables: bool
+    start_at: tuple[str, ...] = ()
+    message: str = ""
+
+
+class Deliver(_Command):
+    """Gives a message to a subscription. The response is empty if that no longer waits."""
+
+    returns_variables: bool
+
+
+class ReadVariables(_Command):
+    """Asks for the variables of a process instance or a user task: for all, or for those named."""
+
+    of_task: bool
+    is_local: bool
+    deserializes: bool
+    names: tuple[str, ...] = ()
+    of_form: bool = False
+
+
+class WriteVariables(_Command):
+    """Sets variables of a process instance or a user task."""
+
+    of_task: bool
+    is_local: bool
+
+
+class CompleteTask(_Command):
+    """Completes a user task."""
+
+    returns_variables: bool
+    is_from_form: bool = False
+
+
+class Evaluate(_Command):
+    """Evaluates a decision by its key, or else its latest version."""
+
+    decision_id: str
+    decision_key: int
+
+
+Command: TypeAlias = (
+    Fetch
+    | Lock
+    | Report
+    | ReadErrorDetails
+    | Start
+    | Deliver
+    | ReadVariables
+    | WriteVariables
+    | CompleteTask
+    | Evaluate
+)

@@ -1,0 +1,35 @@
+"""Runs a `Camunda7Call` on the partition that this node leads."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.node.gateway.camunda7 import commands, external_tasks, instances
+from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.node.partitions.partition import Partition
+
+_HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[bytes]]]] = {
+    commands.Fetch: external_tasks.fetch_tasks,
+    commands.Lock: external_tasks.lock_task,
+    commands.Report: external_tasks.report,
+    commands.ReadErrorDetails: external_tasks.read_error_details,
+    commands.Start: instances.start,
+    commands.Deliver: instances.deliver,
+    commands.ReadVariables: instances.read_variables,
+    commands.WriteVariables: instances.set_variables,
+    commands.CompleteTask: instances.complete_task,
+    commands.Evaluate: instances.evaluate,
+}
+_decode = msgspec.msgpack.Decoder(commands.Command).decode
+
+
+async def run_call(partition: Partition, call: Camunda7Call) -> Found:
+    """Return the result of the call's command."""
+    command = _decode(call.command)
+    return Found(await _HANDLERS[type(command)](partition, call, command))

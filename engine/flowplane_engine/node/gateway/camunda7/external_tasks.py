@@ -1,0 +1,114 @@
+"""Locks external tasks through the partition's dispatcher, so that all of its limits apply, and reports on them."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork, find_external_task
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.variables.types import visible_types
+from flowplane_engine.core.variables.values import select
+from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, LockedTask, ReadErrorDetails, Report
+from flowplane_engine.node.gateway.camunda7.instances import read_business_key
+from flowplane_engine.node.partitions.waiters import JobRequest
+from flowplane_engine.protocol.camunda7.names import write_definition_id, write_moment
+from flowplane_engine.protocol.camunda7.variables import write_variables
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.engine import Engine
+    from flowplane_engine.core.tables.instances import Job
+    from flowplane_engine.node.gateway.own_protocol import Camunda7Call
+    from flowplane_engine.node.partitions.partition import Partition
+    from flowplane_engine.protocol.types import Json
+
+
+def make_request(fetch: Fetch, wait_ms: int = 0) -> JobRequest[LockedTask]:
+    """Return what a dispatcher needs to serve a worker."""
+    describe = partial(_describe, fetch)
+    return JobRequest(
+        fetch.topic, fetch.limit, fetch.lock_ms, fetch.worker, wait_ms, describe, _measure, keys=fetch.keys
+    )
+
+
+async def fetch_tasks(partition: Partition, _call: Camunda7Call, command: Fetch) -> bytes:
+    """Lock the tasks that are ready now."""
+    return msgspec.msgpack.encode(await partition.jobs.poll(make_request(command)))
+
+
+async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> bytes:
+    """Lock a task, or renew the lock that its worker has."""
+    async with partition.reading() as state:
+        job = find_external_task(state, call.key)
+    if job.is_active:
+        work = ExternalWork(ExternalAction.EXTEND, command.worker, duration_ms=command.lock_ms)
+        return await report(partition, call, Report(work))
+    fetch = Fetch(job.type, command.worker, command.lock_ms, 1, frozenset(), keys=(call.key,))
+    if not await partition.jobs.poll(make_request(fetch)):
+        causes = "an incident, the wait after a failure, a paused process or a limit of its topic"
+        raise CommandRejected(RejectionCode.INVALID_STATE, f"The external task {call.key} is held back by {causes}.")
+    return b""
+
+
+async def report(partition: Partition, call: Camunda7Call, command: Report) -> bytes:
+    """Complete, fail or otherwise change a task."""
+    await partition.submit(partition.engine.work_on_external_task, call.key, command.work)
+    return b""
+
+
+async def read_error_details(partition: Partition, call: Camunda7Call, _command: ReadErrorDetails) -> bytes:
+    """Return the details as plain text."""
+    async with partition.reading() as state:
+        _, details = find_external_task(state, call.key).failure or ("", "")
+        return details.encode()
+
+
+def _measure(task: LockedTask) -> int:
+    return len(task.content)
+
+
+def _describe(fetch: Fetch, engine: Engine, job: Job) -> LockedTask:
+    owner = job.owner
+    process = job.process
+    instance = job.process_instance
+    task: Json = {
+        "id": str(job.key),
+        "topicName": job.type,
+        "workerId": fetch.worker,
+        "lockExpirationTime": write_moment(job.deadline),
+        "createTime": None,
+        "activityId": owner.element.id,
+        "activityInstanceId": f"{owner.element.id}:{owner.key}",
+        "executionId": str(owner.key),
+        "processInstanceId": str(instance.key),
+        "processDefinitionId": write_definition_id(process.id, process.version, process.key),
+        "processDefinitionKey": process.id,
+        "processDefinitionVersionTag": process.version_tag or None,
+        "businessKey": read_business_key(instance),
+        "priority": job.priority,
+        "retries": None,
+        "errorMessage": None,
+        "errorDetails": None,
+        "suspended": False,
+        "tenantId": None,
+        "variables": _describe_variables(fetch, engine, job),
+        "extensionProperties": {},
+    }
+    if job.failure is not None:
+        message, details = job.failure
+        task |= {"retries": job.retries, "errorMessage": message or None, "errorDetails": details or None}
+    if fetch.has_properties:
+        task["extensionProperties"] = msgspec.Raw(engine.job_headers(job))
+    return LockedTask(job.key, job.deadline, msgspec.json.encode(task))
+
+
+def _describe_variables(fetch: Fetch, engine: Engine, job: Job) -> Json:
+    if fetch.names is not None and not fetch.names:
+        return {}
+    if fetch.is_local:
+        variables = select(job.owner.variables, fetch.names or ())
+    else:
+        variables = engine.job_variables(job, fetch.names or ())
+    return write_variables(variables, visible_types(job.owner), deserializes=fetch.deserializes)

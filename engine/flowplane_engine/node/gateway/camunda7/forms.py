@@ -1,0 +1,104 @@
+"""Applies the generated form of a user task: the types, defaults and constraints of its fields."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.core.variables.types import visible_types
+from flowplane_engine.core.variables.values import visible_json
+from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
+from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.languages.variable_types import attach_types, detach_types
+from flowplane_engine.node.gateway.arguments import invalid_argument
+from flowplane_engine.protocol.camunda7.variables import TypedValue, read_value
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.camunda7.settings import FormField
+
+_TYPES: Final = {"string": "String", "enum": "String", "long": "Long", "boolean": "Boolean", "date": "Date"}
+# Camunda 7's generated forms write a day as 31/01/2027.
+_DAY: Final = re.compile(rb'^"(\d\d)/(\d\d)/(\d{4})"$')
+
+
+def read_form(task: ElementInstance, now: int) -> tuple[bytes, dict[str, str]]:
+    """Return the variables that a task sees, and their types. A field without a variable has its default."""
+    values = split(visible_json(task))
+    types = dict(visible_types(task))
+    for field in _list_fields(task):
+        if field.id not in values:
+            values[field.id] = _convert(field, _evaluate_default(task, field, now))
+            types[field.id] = _TYPES[field.type]
+    return join(values), types
+
+
+def submit_form(task: ElementInstance, submitted: bytes, now: int) -> bytes:
+    """Return the variables that a submission writes. Raises `Refused`."""
+    plain, attached = detach_types(submitted)
+    values = split(plain)
+    types = attached or {}
+    present = split(visible_json(task))
+    for field in _list_fields(task):
+        given = _convert(field, bytes(values.get(field.id, b"null")))
+        has_variable = bytes(present.get(field.id, b"null")) != b"null"
+        if rule := _find_broken_rule(field, msgspec.json.decode(given), has_variable=has_variable):
+            raise invalid_argument(f"The form field {field.id!r} breaks its constraint: {rule}.")
+        if field.id in values:
+            values[field.id] = given
+        elif field.default is not None:
+            values[field.id] = _convert(field, _evaluate_default(task, field, now))
+        else:
+            continue
+        types[field.id] = _TYPES[field.type]
+    return attach_types(join(values), types)
+
+
+def _list_fields(task: ElementInstance) -> Sequence[FormField]:
+    settings = task.element.camunda7
+    if settings is None:
+        return ()
+    return settings.fields
+
+
+def _evaluate_default(task: ElementInstance, field: FormField, now: int) -> bytes:
+    if field.default is None:
+        return b"null"
+    try:
+        return field.default.evaluate_stored(Context(decode_json(visible_json(task)), now)).json
+    except EvaluationError as error:
+        raise invalid_argument(f"The default of the form field {field.id!r} has failed: {error}") from None
+
+
+def _convert(field: FormField, value: bytes) -> msgspec.Raw:
+    if field.type == "date":
+        value = b"null" if value == b'""' else _DAY.sub(rb'"\3-\2-\1"', value)
+    converted, _ = read_value(field.id, TypedValue(msgspec.Raw(value), _TYPES[field.type]))
+    return msgspec.Raw(converted)
+
+
+def _find_broken_rule(field: FormField, value: Any, *, has_variable: bool) -> str:
+    rules = field.constraints
+    if "required" in rules and (value == "" or (value is None and not has_variable)):
+        return "required"
+    if value is None:
+        return ""
+    if "readonly" in rules:
+        return "readonly"
+    if field.type == "enum" and value not in field.options:
+        return f"one of {', '.join(field.options)}"
+    lower = "min"
+    upper = "max"
+    if isinstance(value, str):
+        lower = "minlength"
+        upper = "maxlength"
+        value = len(value)
+    if lower in rules and value < int(rules[lower]):
+        return f"{lower} {rules[lower]}"
+    if upper in rules and value > int(rules[upper]):
+        return f"{upper} {rules[upper]}"
+    return ""

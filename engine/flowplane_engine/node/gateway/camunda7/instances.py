@@ -1,0 +1,171 @@
+"""Starts and continues instances, and reads their typed variables. Each function returns JSON, or nothing."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.variables.types import visible_types
+from flowplane_engine.core.variables.values import select, visible_json
+from flowplane_engine.languages.dmn.camunda7 import list_rows
+from flowplane_engine.node.gateway.calls.pending_changes import submit_change
+from flowplane_engine.node.gateway.camunda7.forms import read_form, submit_form
+from flowplane_engine.node.server.trace_context import TRACEPARENT
+from flowplane_engine.protocol.camunda7.names import write_definition_id
+from flowplane_engine.protocol.camunda7.variables import write_value, write_variables
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.node.gateway.camunda7.commands import (
+        CompleteTask,
+        Deliver,
+        Evaluate,
+        ReadVariables,
+        Start,
+        WriteVariables,
+    )
+    from flowplane_engine.node.gateway.own_protocol import Camunda7Call
+    from flowplane_engine.node.partitions.partition import Partition
+    from flowplane_engine.protocol.types import Json
+
+
+def read_business_key(instance: ElementInstance) -> str | None:
+    """Return a process instance's business key. Only in Camunda 8 does a called instance inherit it."""
+    if instance.element.process.is_camunda7:
+        return instance.business_id or None
+    return instance.business_id or instance.root.business_id or None
+
+
+async def start(partition: Partition, call: Camunda7Call, command: Start) -> bytes:
+    """Start an instance, and describe it as it is when it first waits."""
+    engine = partition.engine
+    traceparent = TRACEPARENT.get()
+
+    def start_and_describe(variables: bytes) -> bytes:
+        if command.message:
+            instance = engine.start_by_message(
+                command.process_id, command.message, variables, command.business_key, traceparent
+            )
+        else:
+            instance = engine.create_instance(
+                command.process_id,
+                variables,
+                process_key=command.process_key,
+                start_at=command.start_at,
+                traceparent=traceparent,
+                business_id=command.business_key,
+            )
+        process = instance.element.process
+        described: Json = {
+            "links": [],
+            "id": str(instance.key),
+            "definitionId": write_definition_id(process.id, process.version, process.key),
+            "definitionKey": process.id,
+            "businessKey": read_business_key(instance),
+            "caseInstanceId": None,
+            "ended": instance.key not in engine.state.instances,
+            "suspended": False,
+            "tenantId": None,
+        }
+        if command.returns_variables:
+            described["variables"] = write_variables(instance.variables, instance.types)
+        return msgspec.json.encode(described)
+
+    return await partition.submit(start_and_describe, call.variables)
+
+
+async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) -> bytes:
+    """Give a message to a subscription, and describe the execution that has received it."""
+    engine = partition.engine
+
+    # A node admits a command by its name while memory is short (`node.partitions.finishing_commands`).
+    def deliver_message(variables: bytes) -> bytes | None:
+        subscription = engine.state.find_wait(call.key)
+        if subscription is None:
+            return b""
+        if not engine.deliver_message(call.key, variables, 0):
+            return None
+        instance = subscription.owner.process_instance
+        described: Json = {
+            "id": str(subscription.owner.key),
+            "processInstanceId": str(instance.key),
+            "ended": instance.key not in engine.state.instances,
+            "tenantId": None,
+        }
+        if command.returns_variables:
+            described["variables"] = write_variables(instance.variables, instance.types)
+        return msgspec.json.encode(described)
+
+    execution = await partition.submit(deliver_message, call.variables)
+    if execution is None:
+        reason = "The message's variables do not fit into its receiver, which now has an incident."
+        raise Refused(reason, RpcStatus.FAILED_PRECONDITION)
+    return execution
+
+
+async def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariables) -> bytes:
+    """Return variables by their names."""
+    scope = await _find_scope(partition, call.key, of_task=command.of_task)
+    async with partition.reading():
+        types = visible_types(scope)
+        if command.of_form:
+            variables, types = read_form(scope, partition.read_ms())
+        elif command.is_local:
+            variables = scope.variables
+        else:
+            variables = visible_json(scope)
+        selected = select(variables, command.names)
+        return msgspec.json.encode(write_variables(selected, types, deserializes=command.deserializes))
+
+
+async def set_variables(partition: Partition, call: Camunda7Call, command: WriteVariables) -> bytes:
+    """Write variables."""
+    scope = await _find_scope(partition, call.key, of_task=command.of_task)
+    await submit_change(partition, partition.engine.set_variables, scope.key, call.variables, is_local=command.is_local)
+    return b""
+
+
+async def complete_task(partition: Partition, call: Camunda7Call, command: CompleteTask) -> bytes:
+    """Complete a user task, and return its instance's variables if the command asks for them."""
+    scope = await _find_scope(partition, call.key, of_task=True)
+    instance = scope.process_instance
+    variables = call.variables
+    if command.is_from_form:
+        variables = submit_form(scope, variables, partition.read_ms())
+    await submit_change(partition, partition.engine.complete_user_task, call.key, variables)
+    if not command.returns_variables:
+        return b""
+    async with partition.reading() as state:
+        # The instance may have been paged out and loaded again while the task's listeners ran.
+        instance = state.find_instance(instance.key) or instance
+        return msgspec.json.encode(write_variables(instance.variables, instance.types))
+
+
+async def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) -> bytes:
+    """Return a decision's result, as a list with the outputs of each matching rule."""
+    _, evaluation, _ = await partition.submit(
+        partition.engine.evaluate_decision, command.decision_id, command.decision_key, call.variables
+    )
+    if evaluation.failure:
+        raise Refused(evaluation.failure, RpcStatus.INTERNAL)
+    rows = [{name: write_value(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
+    return msgspec.json.encode(rows)
+
+
+async def _find_scope(partition: Partition, key: int, *, of_task: bool) -> ElementInstance:
+    """This pauses only before it raises, so no other command comes between the lookup and its use."""
+    partition.check_leading()
+    state = partition.engine.state
+    state.pages.load(key)
+    if of_task and key in state.user_tasks:
+        return state.user_tasks[key].owner
+    instance = state.find_instance(key)
+    if not of_task and instance is not None and instance.is_process_instance:
+        return instance
+    # A deposed leader would not know the latest instances.
+    await partition.wait_for_disk()
+    noun = "open task" if of_task else "running process instance"
+    raise CommandRejected(RejectionCode.NOT_FOUND, f"No {noun} has the id {key}: it may have ended.")

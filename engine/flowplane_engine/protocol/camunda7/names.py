@@ -1,0 +1,45 @@
+"""Ids and times. An id is a key, except that of a definition, which looks like "order:3:2251799813685249"."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+from flowplane_engine.languages.bpmn.assignments import read_time, write_time
+
+# No row has this key. It stands for an id that the engine cannot have made, such as one from a Camunda 7.
+UNKNOWN_KEY: Final = -1
+# The routes at which a node asks the view for the receivers of a message, and for the tasks that a filter lets it lock.
+RECEIVERS_PATH: Final = "/message/receivers"
+CANDIDATES_PATH: Final = "/external-task/candidates"
+
+_KEY: Final = re.compile("[1-9][0-9]{0,17}")
+
+
+def read_id(given: Any) -> int:
+    """Return the key in an id."""
+    digits = str(given).rpartition(":")[2]
+    if _KEY.fullmatch(digits):
+        return int(digits)
+    return UNKNOWN_KEY
+
+
+def write_definition_id(model_id: str, version: int, key: int) -> str:
+    """Return the id of a version of a process or a decision."""
+    return f"{model_id}:{version}:{key}"
+
+
+def read_date(given: Any) -> str:
+    """Return a client's time as the engine stores it. Raises `ValueError`, whose text says what it expects."""
+    # The JavaScript client writes its zone as "UTC+00:00".
+    return read_time(re.sub("(UTC|GMT)(?=[-+])", "", str(given)))
+
+
+def write_date(stored: str) -> str:
+    """Return a time in the only format that the Java client reads."""
+    return read_time(stored).replace("Z", "+0000")
+
+
+def write_moment(milliseconds: int) -> str:
+    """Like `write_date`, for the milliseconds since 1970."""
+    return write_time(milliseconds).replace("Z", "+0000")

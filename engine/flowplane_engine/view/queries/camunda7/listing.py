@@ -1,0 +1,171 @@
+"""Declares a list, and answers its three kinds of route: the list itself, its count, and one item."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.searches.filters import compile_group
+from flowplane_engine.protocol.searches.pages import MAX_ROWS
+from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
+from flowplane_engine.view.queries.request import ViewRequest, not_found
+from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter, all_of
+from flowplane_engine.view.queries.searches.resource import ResultMember
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from flowplane_engine.protocol.types import Json
+
+_MAX_BYTES: Final = 16 * 1024 * 1024
+_MAX_ORDERS: Final = 10
+
+
+@dataclass(frozen=True)
+class Listing:
+    """A kind of thing that clients list.
+
+    Attributes:
+        noun: for errors, as in "process instance".
+        source, where: what follows FROM, and what holds for every row.
+        order: breaks the ties in every order.
+        constants: the members that are the same for all items.
+        sorts: the member for each value of `sortBy`.
+        options: query parameters that are no filters, which `finish` reads.
+        prepare: changes a client's filters where one depends on another.
+        finish: adds to the items what SQL cannot give.
+    """
+
+    noun: str
+    source: str
+    where: str
+    order: str
+    members: Mapping[str, ResultMember]
+    constants: Mapping[str, object]
+    filters: Mapping[str, FieldFilter]
+    sorts: Mapping[str, str] = field(default_factory=dict)
+    options: tuple[str, ...] = ()
+    prepare: Callable[[Json], None] = lambda _: None
+    finish: Callable[[ViewRequest, list[Json]], None] = lambda *_: None
+
+
+def make_router(*further_scopes: Scope) -> Router[ViewRequest]:
+    """Return a router for routes that a token may use if it reads instances, or has one of these scopes."""
+    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, scopes=(Scope.READ_INSTANCES, *further_scopes))
+
+
+def add_lists(route: Router[ViewRequest], path: str, listing: Listing, *methods: str) -> None:
+    """Declare a list and its count. A GET has its filters in the query, and a POST in the body."""
+    for method in methods:
+        route.add(method, path, partial(list_items, listing))
+        route.add(method, f"{path}/count", partial(_count_items, listing))
+
+
+def list_items(listing: Listing, request: ViewRequest) -> list[Json]:
+    """Return the items that a request asks for. A list is never cut short silently. Raises `Refused`."""
+    query = _read_query(listing, request)
+    offset = _take_count(query, "firstResult", 0)
+    limit = min(_take_count(query, "maxResults", MAX_ROWS + 1), MAX_ROWS + 1)
+    order = _take_order(listing, query)
+    values = Bindings()
+    where = _compile(listing, query, values)
+    items = _read_items(listing, request, f"{where} ORDER BY {order} LIMIT {limit} OFFSET {offset}", values)
+    if len(items) > MAX_ROWS:
+        raise Refused(f"More than {MAX_ROWS:,} items match. Read them in pages, with firstResult and maxResults.")
+    return items
+
+
+def get_item(listing: Listing, request: ViewRequest, member: str = "id", condition: str = "1") -> Json:
+    """Return the item whose member has the value in the request's path. Raises `Refused`."""
+    for name in request.parameters.keys() - listing.options:
+        raise Refused(f"There is no query parameter {name[:100]!r}.")
+    values = Bindings()
+    where = all_of([listing.where, condition, equal(listing.members[member])(request.name, values)])
+    for item in _read_items(listing, request, f"{where} LIMIT 1", values):
+        return item
+    raise not_found(f"No {listing.noun} has the {member} {request.name[:100]!r}.")
+
+
+def read_option(given: object, name: str) -> bool:
+    """Return an option that is true or false. Raises `Refused`."""
+    try:
+        return read_flag(given)
+    except ValueError:
+        raise Refused(f"{name} is true or false.") from None
+
+
+def _count_items(listing: Listing, request: ViewRequest) -> Json:
+    query = _read_query(listing, request)
+    # Clients send the same query as for the list. An order or a page does not change the count.
+    _take_order(listing, query)
+    _take_count(query, "firstResult", 0)
+    _take_count(query, "maxResults", 0)
+    values = Bindings()
+    where = _compile(listing, query, values)
+    (count,) = request.database.execute(f"SELECT count(*) FROM {listing.source} WHERE {where}", values).fetchone()
+    return {"count": count}
+
+
+def _read_query(listing: Listing, request: ViewRequest) -> Json:
+    query = {}
+    for name, given in request.read_body(dict[str, Any]).items():
+        # Clients send the filters that their users have not set. An empty list of ids must not select everything.
+        is_empty = given == [] and not (name.endswith("Ids") and name in listing.filters)
+        if given is not None and not is_empty and (given is not False or name in listing.filters):
+            query[name] = given
+    for name, texts in request.parameters.items():
+        if name in query:
+            raise Refused(f"{name[:100]!r} is both in the query and in the body.")
+        if name not in listing.options:
+            query[name] = texts[0] if len(texts) == 1 else texts
+    listing.prepare(query)
+    return query
+
+
+def _take_count(query: Json, name: str, default: int) -> int:
+    text = str(query.pop(name, default))
+    if not text.isdecimal() or len(text) > len(str(2**31)):
+        raise Refused(f"{name} is a whole number from 0 to {2**31 - 1}.")
+    return int(text)
+
+
+def _take_order(listing: Listing, query: Json) -> str:
+    orders = query.pop("sorting", [])
+    if not isinstance(orders, list) or len(orders) > _MAX_ORDERS or not all(isinstance(it, dict) for it in orders):
+        raise Refused(f"sorting is a list of up to {_MAX_ORDERS} objects with sortBy and sortOrder.")
+    if "sortBy" in query or "sortOrder" in query:
+        orders.append({name: query.pop(name, None) for name in ("sortBy", "sortOrder")})
+    terms = []
+    for order in orders:
+        name = listing.sorts.get(str(order.get("sortBy")))
+        if name is None or order.get("sortOrder") not in ("asc", "desc"):
+            raise Refused(f"An order needs the sortOrder asc or desc, and as its sortBy: {', '.join(listing.sorts)}.")
+        member = listing.members[name]
+        terms.append(f"{member.order or member.sql} {order['sortOrder']} NULLS LAST")
+    return ", ".join([*terms, listing.order])
+
+
+def _compile(listing: Listing, query: Json, values: Bindings) -> str:
+    return all_of([listing.where, *compile_group(query, listing.filters, values).values()])
+
+
+def _read_items(listing: Listing, request: ViewRequest, selection: str, values: Bindings) -> list[Json]:
+    columns = ", ".join(member.sql for member in listing.members.values())
+    items = []
+    size = 0
+    for row in request.database.execute(f"SELECT {columns} FROM {listing.source} WHERE {selection}", values):
+        size += sum(len(value) for value in row if isinstance(value, str))
+        if size > _MAX_BYTES:
+            raise Refused(f"The list would have more than {_MAX_BYTES >> 20} MB. Ask for fewer items with maxResults.")
+        item: Json = {**dict.fromkeys(listing.members), **listing.constants}
+        for (name, member), value in zip(listing.members.items(), row, strict=True):
+            if value is not None:
+                item[name] = member.write(value)
+        items.append(item)
+    listing.finish(request, items)
+    return items

@@ -1,0 +1,86 @@
+"""Adds to items what only their model's file has, such as the type of an event or a task's description."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import read_setting
+from flowplane_engine.protocol.camunda7.definitions import describe_file, read_documentation
+from flowplane_engine.protocol.camunda7.names import read_id
+from flowplane_engine.view.history.definitions import index_elements
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.protocol.types import Json
+    from flowplane_engine.view.queries.request import ViewRequest
+
+# By the element: its type without a trigger, and the pattern for one with a trigger.
+_EVENT_TYPES: Final = {
+    "startEvent": ("startEvent", "{trigger}StartEvent"),
+    "endEvent": ("noneEndEvent", "{trigger}EndEvent"),
+    "boundaryEvent": ("boundaryEvent", "boundary{Trigger}"),
+    "intermediateCatchEvent": ("intermediateCatchEvent", "intermediate{Trigger}Catch"),
+    "intermediateThrowEvent": ("intermediateNoneThrowEvent", "intermediate{Trigger}ThrowEvent"),
+}
+_IRREGULAR_TYPES: Final = {
+    "timerStartEvent": "startTimerEvent",
+    "boundaryCompensation": "compensationBoundaryCatch",
+    "intermediateTimerCatch": "intermediateTimer",
+    "intermediateConditionalCatch": "intermediateConditional",
+    "intermediateSignalThrowEvent": "intermediateSignalThrow",
+}
+
+
+def read_file(request: ViewRequest, definition_id: str) -> bytes:
+    """Return the file of a process definition that exists."""
+    row = request.database.execute("SELECT xml FROM definitions WHERE key = ?", (read_id(definition_id),)).fetchone()
+    return bytes(row[0])
+
+
+def describe_definitions(request: ViewRequest, definitions: list[Json]) -> None:
+    """Complete process definitions."""
+    for definition in definitions:
+        definition.update(describe_file(read_file(request, definition["id"]), definition["key"]))
+
+
+def name_activity_types(request: ViewRequest, activities: list[Json]) -> None:
+    """Give the events among the activities their types."""
+    events = [activity for activity in activities if activity["activityType"] in _EVENT_TYPES]
+    for event, xml in _pair_with_elements(request, events, "activityId"):
+        name, pattern = _EVENT_TYPES[event["activityType"]]
+        for child in xml.iterchildren(f"{document.BPMN}*"):
+            kind = document.kind(child)
+            if kind.endswith("EventDefinition"):
+                trigger = kind.removesuffix("EventDefinition").replace("compensate", "compensation")
+                name = pattern.format(trigger=trigger, Trigger=trigger.capitalize())
+        event["activityType"] = _IRREGULAR_TYPES.get(name, name)
+
+
+def describe_tasks(request: ViewRequest, tasks: list[Json]) -> None:
+    """Give user tasks their descriptions, and the bindings of their forms."""
+    for task, xml in _pair_with_elements(request, tasks, "taskDefinitionKey"):
+        task["description"] = task["description"] or read_documentation(xml)
+        if task["camundaFormRef"]:
+            version = read_setting(xml, "formRefVersion")
+            task["camundaFormRef"] = {
+                "key": task["camundaFormRef"],
+                "binding": read_setting(xml, "formRefBinding") or "latest",
+                "version": int(version) if version.isdecimal() else None,
+            }
+
+
+def _pair_with_elements(
+    request: ViewRequest, items: list[Json], member: str
+) -> Iterator[tuple[Json, document.XmlElement]]:
+    """Each file is parsed once, and only one is in memory at a time."""
+    by_definition = defaultdict(list)
+    for item in items:
+        by_definition[item["processDefinitionId"]].append(item)
+    for definition_id, own in by_definition.items():
+        elements = index_elements(read_file(request, definition_id))
+        for item in own:
+            if item[member] in elements:
+                yield item, elements[item[member]]

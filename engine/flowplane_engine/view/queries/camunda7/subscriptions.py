@@ -1,0 +1,81 @@
+"""Event subscriptions, and the receivers of a message."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
+from flowplane_engine.view.history.subscriptions import START_KEY
+from flowplane_engine.view.queries.camunda7.filters import ALL, equal, of_variables
+from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, list_items, make_router
+from flowplane_engine.view.queries.camunda7.members import (
+    ID,
+    MOMENT,
+    business_key_of,
+    in_process_variables,
+    locate,
+    pick,
+    sort_by,
+)
+from flowplane_engine.view.queries.searches.definitions import IS_LATEST
+from flowplane_engine.view.queries.searches.operators import NUMBER
+from flowplane_engine.view.queries.searches.resource import column
+
+if TYPE_CHECKING:
+    from flowplane_engine.protocol.types import Json
+    from flowplane_engine.view.queries.request import ViewRequest
+
+_MESSAGE_STARTS: Final = f"""FROM step_details sd INDEXED BY message_starts CROSS JOIN steps s ON s.id = sd.id
+    CROSS JOIN definitions d ON d.key = s.definition WHERE start_message IS NOT NULL AND {IS_LATEST}"""
+_SEARCHED: Final = {
+    "eventType": column("x.kind"),
+    "eventName": column("x.name"),
+    **pick(locate("x.step", "x.instance", "x.owner"), "executionId", "processInstanceId", "activityId"),
+}
+_SUBSCRIPTIONS: Final = Listing(
+    "event subscription",
+    f"""(SELECT key, iif(kind = 'condition', 'conditional', kind) AS kind, nullif(w.name, '') AS name,
+            iif(instance, owner, NULL) AS owner, instance, event_step AS step, since
+        FROM waits w CROSS JOIN step_details ON id = w.step WHERE kind IN ('message', 'signal', 'condition')
+        UNION ALL SELECT {START_KEY}, 'message', start_message, NULL, NULL, s.id, d.deployed_at {_MESSAGE_STARTS}) x""",
+    "1",
+    "x.since, x.key",
+    {"id": column("x.key", ID), **_SEARCHED, "createdDate": column("x.since", MOMENT)},
+    constants={"tenantId": None},
+    filters={
+        "eventSubscriptionId": equal(column("x.key", ID)),
+        **{name: equal(member) for name, member in _SEARCHED.items()},
+        "withoutTenantId": ALL,
+        "includeEventSubscriptionsWithoutTenantId": ALL,
+    },
+    sorts=sort_by(created="createdDate"),
+)
+# Many instances wait for the same message, so a lookup must begin with the instance that its other filters find.
+_RECEIVERS: Final = Listing(
+    "receiver",
+    "waits w JOIN subscriptions u ON u.key = w.key",
+    "likelihood(w.kind = 'message', 0.9)",
+    "+w.key",
+    {"id": column("w.key", NUMBER)},
+    constants={},
+    filters={
+        "eventName": equal(column("w.name", share=0.5)),
+        "businessKey": equal(business_key_of("u.instance")),
+        "processInstanceId": equal(column("u.instance", ID)),
+        "correlationKeys": of_variables(in_process_variables("u.instance")),
+        "localCorrelationKeys": of_variables("w.owner IN (SELECT v.scope FROM variables v WHERE {})"),
+    },
+)
+
+route = make_router()
+add_lists(route, "/event-subscription", _SUBSCRIPTIONS, "GET")
+
+
+@route("POST", RECEIVERS_PATH, is_internal=True)
+def _find_receivers(request: ViewRequest) -> Json:
+    """Return the matching subscriptions, and the processes that the message in the path starts."""
+    starts = request.database.execute(f"SELECT d.process_id {_MESSAGE_STARTS} AND start_message = ?", (request.name,))
+    return {
+        "processes": [process_id for (process_id,) in starts],
+        "subscriptions": [item["id"] for item in list_items(_RECEIVERS, request)],
+    }

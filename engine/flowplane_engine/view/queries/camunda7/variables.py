@@ -1,0 +1,86 @@
+"""The variables in the history, and those of them whose scopes are still active."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.protocol.camunda7.variables import write_value
+from flowplane_engine.view.queries.camunda7.filters import ALL, EXACT_CASE, among, equal, like, of_variables
+from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, make_router, read_option
+from flowplane_engine.view.queries.camunda7.members import activity_instance_of, filter_by, locate, pick, sort_by
+from flowplane_engine.view.queries.searches.resource import column
+from flowplane_engine.view.queries.searches.variables import VARIABLES
+
+if TYPE_CHECKING:
+    from flowplane_engine.protocol.types import Json
+    from flowplane_engine.view.queries.request import ViewRequest
+    from flowplane_engine.view.queries.searches.operators import Bindings
+
+_OPTION: Final = "deserializeValues"
+_PLACE: Final = locate("e.step", "v.instance", "v.scope")
+_VARIABLE: Final = {
+    "id": VARIABLES.members["variableKey"],
+    **pick(VARIABLES.members, "name", "value", "isTruncated"),
+    "type": column(
+        "(SELECT y.type FROM variable_types y WHERE y.instance = v.instance AND y.scope = v.scope AND y.name = v.name)"
+    ),
+    **pick(_PLACE, "processDefinitionId", "processInstanceId", "executionId"),
+    "activityInstanceId": column(activity_instance_of("v.scope")),
+}
+
+
+def _has_value(given: Any, values: Bindings) -> str:
+    return equal(_VARIABLE["value"])(msgspec.json.encode(given).decode(), values)
+
+
+def _write_values(request: ViewRequest, variables: list[Json]) -> None:
+    deserializes = read_option(request.parameters.get(_OPTION, ["true"])[0], _OPTION)
+    for variable in variables:
+        variable.update(write_value(variable["value"].encode(), variable["type"], deserializes=deserializes))
+        if variable.pop("isTruncated"):
+            variable.update(value=None, errorMessage="The history has kept only the start of this large value.")
+
+
+_ACTIVE: Final = Listing(
+    "variable",
+    "variables v JOIN elements e ON e.key = v.scope AND e.instance = v.instance",
+    "e.ended_at IS NULL",
+    "v.instance, v.scope, v.name",
+    _VARIABLE,
+    constants=dict.fromkeys(("caseInstanceId", "caseExecutionId", "taskId", "tenantId", "errorMessage")),
+    filters={
+        **filter_by({"variableName": _VARIABLE["name"]}),
+        "variableNameLike": like(_VARIABLE["name"]),
+        "variableValue": _has_value,
+        "variableValues": of_variables("{}"),
+        **filter_by(pick(_PLACE, "processInstanceId", "processDefinitionId", "processDefinitionKey", "executionId")),
+        "activityInstanceIdIn": among(_PLACE["executionId"]),
+        "includeDeleted": ALL,
+        "withoutTenantId": ALL,
+        **EXACT_CASE,
+    },
+    sorts=sort_by(instanceId="processInstanceId", variableName="name"),
+    options=(_OPTION,),
+    finish=_write_values,
+)
+_HISTORIC: Final = replace(
+    _ACTIVE,
+    where="1",
+    members={
+        **_VARIABLE,
+        "processDefinitionKey": _PLACE["processDefinitionKey"],
+        "rootProcessInstanceId": VARIABLES.members["rootProcessInstanceKey"],
+    },
+    constants={
+        **_ACTIVE.constants,
+        **dict.fromkeys(("caseDefinitionKey", "caseDefinitionId", "createTime", "removalTime")),
+        "state": "CREATED",
+    },
+)
+
+route = make_router()
+add_lists(route, "/variable-instance", _ACTIVE, "GET", "POST")
+add_lists(route, "/history/variable-instance", _HISTORIC, "GET", "POST")

@@ -1,0 +1,100 @@
+"""Camunda 7's stock clients work unchanged, with TLS and HTTP Basic."""
+
+import os
+import shutil
+import ssl
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from tests.clients.issuer import CLIENT_ID, CLIENT_SECRET
+from tests.node.camunda7.client import CATCH_ERROR, EACH_TYPE, RECEIVE, REVIEW, Api, external, model, new_name, typed
+from tests.node.cluster.client import wait_until
+from tests.node.process import ROOT
+from tests.npm_tools import BIN, provide_npm_packages
+from tests.servers.maven import java, provide_program
+
+pytestmark = pytest.mark.servers
+
+FILES = Path(__file__).parent / "camunda7_files"
+SHA256 = "5bf131fb0ff4b11171fd5b8b93119316f7fe771cebdde7c9d4ea298a3040523d"
+
+
+@pytest.fixture(scope="module")
+def environment(access, tmp_path_factory):
+    packages = tmp_path_factory.mktemp("packages")
+    lock = ROOT.parent / "requirements/camunda7-clients.txt"
+    options = "--quiet", "--python", sys.executable, "--require-hashes", "--target", packages
+    subprocess.run([BIN / "uv", "pip", "install", *options, "--requirement", lock], check=True)
+    return {
+        **os.environ,
+        "PATH": f"{BIN}:{os.environ['PATH']}",
+        "PYTHONPATH": str(packages),
+        "REQUESTS_CA_BUNDLE": access["SSL_CERT_FILE"],
+        "NODE_EXTRA_CA_CERTS": access["SSL_CERT_FILE"],
+    }
+
+
+@pytest.fixture
+def api(access):
+    port = access["ZEEBE_ADDRESS"].partition(":")[2]
+    trust = ssl.create_default_context(cafile=access["SSL_CERT_FILE"])
+    with Api(port, scheme="https", retries=True, verify=trust, auth=(CLIENT_ID, CLIENT_SECRET)) as api:
+        yield api
+
+
+def prepare_worker(client, folder, certificate):
+    """Return the beginning of a worker's command."""
+    if client == "java":
+        program = provide_program("external-tasks", FILES / "java/pom.xml", SHA256, FILES / "java/Worker.java")
+        store = folder / "trust.p12"
+        options = "-noprompt", "-file", certificate, "-keystore", store, "-storepass", "public"
+        subprocess.run(["keytool", "-importcert", *options], check=True)
+        trust = f"-Djavax.net.ssl.trustStore={store}", "-Djavax.net.ssl.trustStorePassword=public"
+        return [*java(program, 128), *trust, "Worker"]
+    if client == "javascript":
+        (folder / "node_modules").symlink_to(provide_npm_packages(FILES / "javascript"))
+        return ["node", shutil.copy(FILES / "javascript/worker.mjs", folder)]
+    return [sys.executable, FILES / "worker.py", client]
+
+
+@pytest.mark.parametrize("client", ["camunda", "operaton", "javascript", "java"])
+def test_a_worker_completes_fails_throws_and_returns_each_type(api, environment, tmp_path, client):
+    name = new_name()
+    api.deploy(model(name, external(name), REVIEW, extra=CATCH_ERROR))
+    completed = api.start(name, "complete", EACH_TYPE)
+    failed = api.start(name, "fail")
+    thrown = api.start(name, "throw")
+    command = prepare_worker(client, tmp_path, environment["REQUESTS_CA_BUNDLE"])
+
+    def is_done():
+        assert worker.poll() is None
+        return not api.get("external-task", topicName=name, withRetriesLeft=True)
+
+    with subprocess.Popen([*command, api.url, CLIENT_ID, CLIENT_SECRET, name], env=environment) as worker:
+        try:
+            wait_until(is_done)
+        finally:
+            worker.kill()
+
+    variables = api.variables(completed)
+    # The Java client adds the type of a list's items.
+    details = variables["names2"]["valueInfo"]
+    details["objectTypeName"] = details["objectTypeName"].removesuffix("<java.lang.String>")
+    assert {key: variables[f"{key}2"] for key in EACH_TYPE} == EACH_TYPE
+    assert [it["incidentMessage"] for it in api.get("incident", processInstanceId=failed)] == ["No stock"]
+    assert [it["taskDefinitionKey"] for it in api.get("task", processInstanceId=thrown)] == ["repair"]
+    assert api.variables(thrown) == {"why": typed("String", "late")}
+
+
+def test_an_application_deploys_starts_correlates_claims_and_completes(api, environment, tmp_path):
+    name = new_name()
+    file = tmp_path / "order.bpmn"
+    file.write_bytes(model(name, RECEIVE, external(name), REVIEW))
+
+    command = [sys.executable, FILES / "application.py", api.url, CLIENT_ID, CLIENT_SECRET, name, file]
+    subprocess.run(command, env=environment, check=True)
+
+    states = {it["businessKey"]: it["state"] for it in api.get("history/process-instance", processDefinitionKey=name)}
+    assert states == {"first": "COMPLETED", "second": "EXTERNALLY_TERMINATED"}

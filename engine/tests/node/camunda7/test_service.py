@@ -1,0 +1,163 @@
+"""What /engine-rest does unlike Camunda 7: refusals, scopes, audit, metering, and models of Camunda 8."""
+
+import json
+import re
+import subprocess
+import sys
+from functools import partial
+
+from flowplane_engine.node.camunda7.service import load_table
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.view.queries.camunda7.listing import list_items
+from flowplane_engine.view.routes import REST_ROUTES
+from tests.languages.bpmn import build
+from tests.node.camunda7.client import AS_JSON, assert_refused, external, model, step, typed, values
+from tests.node.gateway.tokens import AUDIENCE
+from tests.node.process import ROOT
+
+OPERATIONS = (ROOT.parent / "tools/manual/camunda7_operations.txt").read_text().splitlines()
+CLIENT_ID = "fpc_" + "a" * 20
+
+
+def fill(route):
+    return re.sub(r"\{[^}]+\}", "1", route)
+
+
+def with_scopes(issuer, *scopes):
+    token = issuer.token(aud=[f"{AUDIENCE}/scoped"], scope=" ".join(scopes), sub=CLIENT_ID)
+    return {"authorization": f"Bearer {token}"}
+
+
+def test_each_operation_of_camunda7_is_served_or_gets_501(ours):
+    served = {fill(route.name) for route in load_table().routes}
+    assert served <= set(map(fill, OPERATIONS))
+    for operation in map(fill, OPERATIONS):
+        response = ours.send(*operation.split())
+        if operation in served:
+            assert response.status_code < 500, (operation, response.text)
+        else:
+            assert_refused(response, 501, "Camunda 7 routes")
+
+
+def test_each_route_needs_a_token_and_its_scope(ours, issuer):
+    for route in load_table().routes:
+        send = partial(ours.send, *fill(route.name).split())
+        assert send(headers={"authorization": ""}).status_code == 401
+        assert send(headers=with_scopes(issuer, route.scopes[0])).status_code not in (401, 403)
+        if Scope.CREDENTIAL not in route.scopes:
+            assert_refused(send(headers=with_scopes(issuer, *set(Scope) - set(route.scopes))), 403, route.scopes[0])
+    message = {"messageName": "m", "resultEnabled": True, "variablesInResultEnabled": True}
+    response = ours.send("POST", "message", json=message, headers=with_scopes(issuer, Scope.PUBLISH))
+    assert_refused(response, 403, "instances:read")
+
+
+def test_each_filter_and_order_is_valid_sql_and_an_unknown_one_is_refused(ours):
+    samples = ("1", "true", "2027-01-31T10:00:00.000+0000", "a_eq_1", "false", "userTask")
+    for route in REST_ROUTES.values():
+        if route.method != "GET" or getattr(route.handler, "func", None) is not list_items:
+            continue
+        (listing,) = route.handler.args
+        send = partial(ours.send, "GET", route.path)
+        for name in listing.filters:
+            statuses = (send(params={name: sample, "maxResults": 1}).status_code for sample in samples)
+            assert next(status for status in statuses if status != 400) == 200, (route.path, name)
+        for name in listing.sorts:
+            ours.get(route.path, sortBy=name, sortOrder="desc", maxResults=1)
+        assert_refused(send(params={"tenantIdIn": "north"}), 400, "tenantIdIn")
+
+
+def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
+    ours.deploy(model(name, external(name)))
+    instance = ours.start(name)
+    start = f"POST process-definition/key/{name}/start"
+    fetch = {"workerId": "w", "maxTasks": 1, "topics": [{"topicName": name, "lockDuration": 1, "tenantIdIn": ["a"]}]}
+    serialized = typed("Object", "rO0", serializationDataFormat="application/x-java-serialized-object")
+    cases = [
+        (start, {"skipIoMappings": True}, "skipIoMappings"),
+        (start, {"startInstructions": [{"type": "startAfterActivity", "activityId": "work"}]}, "startAfterActivity"),
+        (start, {"variables": {"a": typed("Bytes", "AA==")}}, "type Bytes"),
+        (start, {"variables": {"a": serialized}}, "runs no Java"),
+        (start, {"variables": {"a": typed("Json", "{")}}, "does not fit"),
+        (start, {"variables": {"a": typed("String", "x", transient=True)}}, "transient"),
+        (start, {"variables": {"a": {"total": 1}}}, "total"),
+        (start, [], "not valid"),
+        ("POST external-task/fetchAndLock", fetch, "tenantIdIn"),
+        ("POST signal", {"name": name, "executionId": instance}, "executionId"),
+        (f"POST process-instance/{instance}/variables", {"modifications": values(a=1), "deletions": ["b"]}, "delete"),
+        (f"DELETE process-instance/{instance}?skipSubprocesses=true", None, "skipSubprocesses"),
+        ("POST task", {"orQueries": [{"assignee": "ada"}]}, "orQueries"),
+        ("POST task", {"assignee": {"$neq": "ada"}}, "assignee"),
+        ("GET task?variableNamesIgnoreCase=true", None, "variableNamesIgnoreCase"),
+        ("GET task?sortBy=id", None, "sortOrder"),
+        ("GET task?maxResults=-1", None, "maxResults"),
+    ]
+    for operation, body, text in cases:
+        assert_refused(ours.send(*operation.split(), json=body), 400, text)
+    files = {"a": ("a.bpmn", model(name))}
+    assert_refused(ours.send("POST", "deployment/create", data={"tenant-id": "a"}, files=files), 400, "tenant-id")
+
+    assert ours.ids("process-instance", processDefinitionKey=name) == {instance}
+    assert ours.variables(instance) == {}
+    assert ours.post("process-instance", processInstanceIds=[]) == []
+
+
+def test_starts_are_metered_and_a_deletion_is_journaled(ours, node, issuer, name):
+    (definition,) = ours.deploy(model(name))["deployedProcessDefinitions"]
+    before = node.instances_started()
+    ours.start(name)
+    assert node.instances_started() == before + 1
+
+    path = f"engine/default/process-definition/{definition}/"
+    assert ours.send("DELETE", path, headers=with_scopes(issuer, Scope.DELETE_MODELS)).status_code == 204
+
+    (entry,) = (json.loads(file.read_text()) for file in node.folder.glob("unaudited/*.json"))
+    assert (entry["client_id"], entry["operation"], entry["is_confirmed"]) == (CLIENT_ID, "delete_resource", True)
+    assert ours.get("process-definition", key=name) == []
+
+
+def test_a_failed_step_is_a_job_whose_retries_resolve_its_incident(ours, name):
+    ours.deploy(model(name, external("${topic}")))
+    instance = ours.start(name)
+    (job,) = ours.ids("job", processInstanceId=instance, withException=True, failedActivityId="work")
+    assert ours.get("incident", processInstanceId=instance, incidentType="failedJob")[0]["configuration"] == job
+
+    ours.put(f"process-instance/{instance}/variables/topic", value=name)
+    ours.put(f"job/{job}/retries", retries=1)
+
+    assert len(ours.fetch(name)) == 1
+
+
+def test_a_list_without_a_type_does_not_name_the_type_of_its_items(ours, name):
+    ours.deploy(model(name, external(name)))
+    instance = ours.start(name, variables=values(x=[1]))
+    assert ours.variables(instance) == {"x": typed("Object", "[1]", objectTypeName="java.util.ArrayList", **AS_JSON)}
+
+
+def test_a_task_has_its_deployed_form(ours, name):
+    form = {"id": name, "type": "default", "components": []}
+    ours.deploy(json.dumps(form), "a.form")
+    ours.deploy(model(name, step("userTask", "fill", f'camunda:formRef="{name}" camunda:formRefBinding="latest"')))
+
+    (task,) = ours.get("task", processInstanceId=ours.start(name))
+
+    assert task["camundaFormRef"] == {"key": name, "binding": "latest", "version": None}
+    assert ours.get(f"task/{task['id']}/deployed-form") == form
+
+
+def test_a_model_of_camunda8_is_served_too(ours, name):
+    steps = build.service_task("work", name), build.catch("wait", build.message(name, "=text"))
+    ours.deploy(build.process(build.start(), *steps, build.user_task("review", native=True), process_id=name))
+    instance = ours.start(name, "k", values(text="x"))
+
+    ours.report(ours.fetch(name)[0], "complete", variables={"n": typed("Long", 1)})
+    ours.post("message", messageName=name, businessKey="k")
+
+    (task,) = ours.ids("task", processInstanceId=instance)
+    assert ours.get(f"task/{task}/variables/n") == typed("Long", 1)
+    assert ours.get("external-task", processInstanceId=instance) == []
+
+
+def test_a_node_imports_the_api_only_at_its_first_use():
+    code = "import sys, flowplane_engine.node.process; print(*sys.modules)"
+    modules = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    assert not re.findall(r"(?:node|gateway|protocol)\.camunda7\b", modules)
