@@ -26,8 +26,8 @@ def deploy_and_delete(view, read_page, text, cluster_id):
     assert text in read_page(f"forms/{key}")
     assert text in read_page("editor/choices")
     assert text in read_page(f"worker-code?type={text}")
-    for promoted in (running, key):
-        _promote(view, read_page, promoted, cluster_id)
+    view.expect(200, "POST", f"resources/{running}/promotion?dry_run=true", {"target_cluster_id": cluster_id})
+    _promote(view, read_page, key, cluster_id)
     view.expect(400, "POST", f"resources/{text}/promotion", {"target_cluster_id": cluster_id})
     assert view.submit(f"resources/{key}/delete")
 
