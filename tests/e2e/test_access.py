@@ -9,6 +9,7 @@ from urllib.parse import unquote
 from uuid import uuid4
 
 import pytest
+import requests
 
 from embedded.http_client import wait_for
 from embedded.processes import run
@@ -75,6 +76,30 @@ def test_the_python_sdk_runs_a_process_over_rest_with_only_the_env_file(customer
     created = customer.api("POST", f"{path}/credentials", {"name": f"rest-{file_format}"})
     script = created["env_files"][file_format] + 'python -P "$PROGRAM" order'
     assert run_script(script, tmp_path, PROGRAM=REST_CLIENT) == "completed\n"
+
+
+def test_a_password_works_without_flowplane_and_until_it_is_revoked(stack, customer, variables):
+    path = f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials"
+    worker = customer.api("POST", path, {"name": "basic", "scopes": WORKER_SCOPES})
+    secret = worker["env"]["ZEEBE_CLIENT_SECRET"]
+
+    def send(password, route="external-task/fetchAndLock"):
+        return requests.post(
+            f"https://{variables['ZEEBE_ADDRESS']}/engine-rest/{route}",
+            json={"workerId": "basic", "maxTasks": 1, "topics": [{"topicName": "never", "lockDuration": 1000}]},
+            auth=(worker["env"]["ZEEBE_CLIENT_ID"], password),
+            verify=variables["REQUESTS_CA_BUNDLE"],
+            timeout=60,
+        ).status_code
+
+    assert send("wrong") == 401
+    assert send(secret) == 200
+    assert send(secret, "deployment/create") == 403
+    with stack.without("web"):
+        assert send(secret) == 200
+        assert send("unknown") == 503
+    customer.api("PATCH", f"{path}/{worker['id']}", {"is_disabled": True})
+    wait_for(lambda: send(secret) == 401 or None, seconds=120, what="The revocation")
 
 
 def test_a_revocation_ends_a_workers_open_calls_and_no_others(stack, customer, variables):

@@ -158,7 +158,8 @@ def connect_parts(
     if verifier:
         service = journal.watch(service, verifier.read_scopes, list_client_routes())
         calls = journal.watch_calls(calls, verifier.read_scopes)
-        basic = BasicAccess(service, verifier, TokenExchange(settings.token_url, settings.audience, verifier, tokens))
+        exchange = TokenExchange(settings.token_url, settings.audience, verifier, tokens, settings.tls_certificate)
+        basic = BasicAccess(service, verifier, exchange)
         service = basic.route
     server = server_class(calls, service)
     access = AccessRoutes(revocations, verifier, basic, server, journal)

@@ -13,18 +13,32 @@ from typing import TYPE_CHECKING, Final, cast
 from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
+    import ssl
+    from pathlib import Path
     from urllib.parse import SplitResult
 
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
-_find_context = cache(make_client_context)
+
+
+@cache
+def _find_context(authorities: Path | None) -> ssl.SSLContext:
+    context = make_client_context()
+    if authorities is not None:
+        context.load_verify_locations(authorities)
+    return context
 
 
 async def send_request(
-    method: str, url: SplitResult, headers: dict[str, str], seconds: float, body: bytes = b""
+    method: str,
+    url: SplitResult,
+    headers: dict[str, str],
+    seconds: float,
+    body: bytes = b"",
+    authorities: Path | None = None,
 ) -> tuple[int, str, bytes]:
     """Return a response's status, Retry-After and body. A thread could not be stopped while a server answers slowly."""
     if url.scheme == "https":
-        tls = _find_context()
+        tls = _find_context(authorities)
     else:
         tls = None
     target = url.path or "/"

@@ -14,6 +14,7 @@ from flowplane_engine.node.server.http import HttpHead, HttpResponse, describe_r
 from flowplane_engine.protocol.refusals import Refused
 from tests.node.gateway.passwords import CLIENT_ID, SECRET, PasswordEndpoint
 from tests.node.gateway.tokens import AUDIENCE, Issuer, make_key
+from tests.view.receiver import Receiver
 
 
 def basic(secret=SECRET):
@@ -177,3 +178,13 @@ def test_a_password_opens_no_other_interface_and_nothing_for_a_web_page(node):
     assert node.ask().status == 200
     assert node.ask(target="/v2/topology").status == 401
     assert node.ask(origin="https://page.example").status == 403
+
+
+def test_the_endpoint_may_have_a_certificate_from_the_nodes_own_authority(node, tmp_path):
+    tokens = kept_tokens.KeptTokens(tmp_path)
+    with Receiver(tmp_path) as server:
+        server.statuses["/token"] = [401]
+        for chain, reason in ((None, "cannot be checked"), (server.certificate, "not the client id")):
+            exchange = token_exchange.TokenExchange(server.url("/token"), AUDIENCE, node.verifier, tokens, chain)
+            with pytest.raises(Refused, match=reason):
+                asyncio.run(exchange.fetch("client:wrong"))

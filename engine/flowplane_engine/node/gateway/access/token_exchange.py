@@ -19,6 +19,8 @@ from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.short_requests import send_request
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 
 logger = logging.getLogger(__name__)
@@ -52,7 +54,11 @@ class _Failure(NamedTuple):
 class TokenExchange:
     """Turns credentials, which are `ID:SECRET`, into the authorization header of a verified token."""
 
-    def __init__(self, url: str, audience: str, verifier: TokenVerifier, tokens: KeptTokens) -> None:
+    def __init__(
+        self, url: str, audience: str, verifier: TokenVerifier, tokens: KeptTokens, chain: Path | None = None
+    ) -> None:
+        """The authority in the node's own certificate `chain` is trusted too, since it may also sign the endpoint's."""
+        self._chain = chain
         self._url = urlsplit(url)
         # Clients ask for the cluster's id, and the endpoint adds the current version.
         self._audience = re.sub("/[0-9]+$", "", audience)
@@ -124,7 +130,9 @@ class TokenExchange:
         }
         headers = {"host": self._url.netloc, "content-type": "application/x-www-form-urlencoded"}
         try:
-            status, _, body = await send_request("POST", self._url, headers, _TIMEOUT_SECONDS, urlencode(form).encode())
+            status, _, body = await send_request(
+                "POST", self._url, headers, _TIMEOUT_SECONDS, urlencode(form).encode(), self._chain
+            )
             if status == HTTPStatus.OK:
                 return msgspec.json.decode(body, type=_Answer, strict=False)
         except (OSError, HTTPException, ValueError, OverflowError, RecursionError, msgspec.MsgspecError) as error:
