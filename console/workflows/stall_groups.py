@@ -52,4 +52,4 @@ def _weigh(group: list[Json]) -> tuple[bool, int]:
     if group[0]["reason"] in _OF_THE_CLUSTER:
         return True, 0
     # An engine before 1.8.0 gives no weight.
-    return False, sum(it.get("weight", it["count"]) for it in group)
+    return False, sum(int(it.get("weight") or it["count"]) for it in group)
