@@ -48,8 +48,8 @@ from flowplane_engine.core.variables.output_collections import fits_in_job
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits.messages import Correlation
 from flowplane_engine.core.waits.timers import find_waiting_timer
-from flowplane_engine.languages.bpmn.camunda7.forms import type_submission
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from flowplane_engine.languages.bpmn.generated_forms import type_submission
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.dmn.camunda7 import read_dates
 from flowplane_engine.languages.dmn.evaluation import evaluate

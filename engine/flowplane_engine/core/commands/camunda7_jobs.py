@@ -10,7 +10,7 @@ from flowplane_engine.core.records.events import Exit, Step, WaitEnded
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.core.variables.types import visible_types
-from flowplane_engine.languages.bpmn.camunda7.forms import type_submission
+from flowplane_engine.languages.bpmn.generated_forms import type_submission
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.records.causes import ThrownError
     from flowplane_engine.core.tables.instances import ElementInstance, Job
     from flowplane_engine.core.waits.catching import EventCatcher
-    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings
     from flowplane_engine.languages.bpmn.graph import Element
 
 

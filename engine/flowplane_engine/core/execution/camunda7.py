@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.variables.juel_host import JuelHost
     from flowplane_engine.core.waits.catching import EventCatcher
-    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings
     from flowplane_engine.languages.bpmn.graph import Loop, Process
     from flowplane_engine.languages.feel import Context
 

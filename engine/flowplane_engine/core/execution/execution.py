@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
     from flowplane_engine.core.waits.conditions import Conditions
     from flowplane_engine.core.waits.messages import MessageBroker
-    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings
     from flowplane_engine.languages.bpmn.graph import Element
 
     # The state changes of a step, run after everything is evaluated.

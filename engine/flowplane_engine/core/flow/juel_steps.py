@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.languages.bpmn.camunda7.settings import Settings, Transfer, Value
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings, Transfer, Value
     from flowplane_engine.languages.bpmn.graph import Element
 
 _NULL: Final = Stored(b"null", "Null")

@@ -16,7 +16,7 @@ from flowplane_engine.core.state.formats import CONTROLS_FORMAT, check_format, r
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
-from flowplane_engine.languages.bpmn.camunda7.settings import write_value
+from flowplane_engine.languages.bpmn.camunda7_settings import write_value
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.languages.bpmn.job_kinds import JobKind
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE, USER_TASK_TYPE

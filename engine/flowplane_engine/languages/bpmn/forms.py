@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.camunda7.forms import GENERATED_FORM_ID, generate_form
+from flowplane_engine.languages.bpmn.generated_forms import GENERATED_FORM_ID, generate_form
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.document import XmlElement

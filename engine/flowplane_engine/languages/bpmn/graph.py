@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.languages.bpmn.problems import quote_name
 
 if TYPE_CHECKING:
-    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings
     from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
     from flowplane_engine.languages.feel import Expression

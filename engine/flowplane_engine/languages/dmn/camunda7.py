@@ -19,7 +19,7 @@ from flowplane_engine.languages.variable_types import fits_type
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from flowplane_engine.languages.dmn.evaluation import EvaluatedDecision, Evaluation
+    from flowplane_engine.languages.dmn.results import EvaluatedDecision, Evaluation
 
 # The formula of an empty output cell. Camunda 7 leaves it out of its row, unlike a cell that says null.
 EMPTY_CELL: Final = "= null"

@@ -3,40 +3,19 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass
 from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
 from flowplane_engine.languages.dmn.camunda7 import convert, name_results
 from flowplane_engine.languages.dmn.model import Table
+from flowplane_engine.languages.dmn.results import EvaluatedDecision as EvaluatedDecision
+from flowplane_engine.languages.dmn.results import Evaluation as Evaluation
 from flowplane_engine.languages.dmn.tables import TableTrace, apply_table
 from flowplane_engine.languages.feel import Context, EvaluationError, check_size
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.dmn.model import Decision
-
-
-@dataclass(slots=True)
-class EvaluatedDecision(TableTrace):
-    """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`."""
-
-    decision: Decision
-    result: Any = None
-    before_failure: TableTrace | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Evaluation:
-    """The decisions in the order of their evaluation. The last is the one that was asked for, or that has failed."""
-
-    decisions: list[EvaluatedDecision]
-    failure: str = ""
-
-    @property
-    def result(self) -> Any:
-        """The result; null after a failure."""
-        return None if self.failure else self.decisions[-1].result
 
 
 def evaluate(decision: Decision, context: Context) -> Evaluation:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.dmn.camunda7 import convert
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Rule, Table
+from flowplane_engine.languages.dmn.results import TableTrace as TableTrace
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
 from flowplane_engine.languages.feel.values import is_in
 
@@ -15,14 +15,6 @@ if TYPE_CHECKING:
 
 _AGGREGATES: Final = {it: Expression(f"={it.lower()}(results)") for it in Aggregation if it is not Aggregation.NONE}
 _ARE_EQUAL: Final = Expression("=count(distinct values(results)) = 1")
-
-
-@dataclass(slots=True, kw_only=True)
-class TableTrace:
-    """The values of a table's input columns, and of its matching rules."""
-
-    inputs: list[Any] = field(default_factory=list)
-    matches: list[tuple[Rule, list[Any]]] = field(default_factory=list)
 
 
 def apply_table(table: Table, found: TableTrace, context: Context) -> Any:

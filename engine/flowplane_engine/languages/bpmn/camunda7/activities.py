@@ -10,10 +10,10 @@ import msgspec
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
 from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate
-from flowplane_engine.languages.bpmn.camunda7.forms import GENERATED_FORM_ID, has_generated_form
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, read_setting
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
+from flowplane_engine.languages.bpmn.generated_forms import GENERATED_FORM_ID, has_generated_form
 from flowplane_engine.languages.bpmn.graph import Behavior, Binding, Call, DecisionCall, Job, Loop
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.activities import (
@@ -28,7 +28,7 @@ from flowplane_engine.languages.feel import Context, Expression
 from flowplane_engine.languages.juel import JuelExpression
 
 if TYPE_CHECKING:
-    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.camunda7_settings import Settings
     from flowplane_engine.languages.bpmn.document import XmlElement
     from flowplane_engine.languages.bpmn.graph import Element
     from flowplane_engine.languages.bpmn.reading.source import Source

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.activities import ActivityReader
 from flowplane_engine.languages.bpmn.camunda7.expressions import CORRELATION_KEY, EventCondition
-from flowplane_engine.languages.bpmn.camunda7.forms import read_fields
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_listeners, read_parameters, read_transfers
-from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+from flowplane_engine.languages.bpmn.camunda7_settings import Settings
 from flowplane_engine.languages.bpmn.dialects import read_setting
+from flowplane_engine.languages.bpmn.generated_forms import read_fields
 from flowplane_engine.languages.bpmn.graph import Behavior, Condition, EventType
 from flowplane_engine.languages.bpmn.reading.events import THROWING
 from flowplane_engine.languages.bpmn.warnings import WarningCode

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.camunda7.settings import Parameter, Transfer
+from flowplane_engine.languages.bpmn.camunda7_settings import Parameter, Transfer
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, local_name
 from flowplane_engine.languages.bpmn.problems import shorten
 
 if TYPE_CHECKING:
-    from flowplane_engine.languages.bpmn.camunda7.settings import Value
+    from flowplane_engine.languages.bpmn.camunda7_settings import Value
     from flowplane_engine.languages.bpmn.document import XmlElement
     from flowplane_engine.languages.bpmn.reading.source import Source
     from flowplane_engine.languages.juel import JuelExpression

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.languages.bpmn.camunda7.settings import FormField
+    from flowplane_engine.languages.bpmn.camunda7_settings import FormField
 
 _TYPES: Final = {"string": "String", "enum": "String", "long": "Long", "boolean": "Boolean", "date": "Date"}
 # Camunda 7's generated forms write a day as 31/01/2027.

@@ -11,7 +11,7 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import read_time
-from flowplane_engine.languages.bpmn.camunda7.settings import FormField
+from flowplane_engine.languages.bpmn.camunda7_settings import FormField
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, read_setting
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.warnings import WarningCode

@@ -1,0 +1,39 @@
+"""The results of an evaluation, and how they came about."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.dmn.model import Decision, Rule
+
+
+@dataclass(slots=True, kw_only=True)
+class TableTrace:
+    """The values of a table's input columns, and of its matching rules."""
+
+    inputs: list[Any] = field(default_factory=list)
+    matches: list[tuple[Rule, list[Any]]] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class EvaluatedDecision(TableTrace):
+    """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`."""
+
+    decision: Decision
+    result: Any = None
+    before_failure: TableTrace | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Evaluation:
+    """The decisions in the order of their evaluation. The last is the one that was asked for, or that has failed."""
+
+    decisions: list[EvaluatedDecision]
+    failure: str = ""
+
+    @property
+    def result(self) -> Any:
+        """The result; null after a failure."""
+        return None if self.failure else self.decisions[-1].result
