@@ -1,7 +1,7 @@
 """The routes of a process's performance."""
 
+import time
 from http import HTTPStatus
-from itertools import islice
 from typing import Final, Protocol, TypeAlias
 
 from msgspec.structs import replace
@@ -25,7 +25,7 @@ from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_
 MAX_SETTINGS: Final = 150
 _MAX_VERSIONS: Final = 200
 # A request adds the latest instances itself, and leaves a longer backlog to the periodic work.
-_TRANSACTIONS_BEFORE_ANSWER: Final = 10
+_SUMMING_SECONDS: Final = 1.0
 _DEFINITION: Final = """
 SELECT key, version, name FROM definitions WHERE process_id = ? AND coalesce(version = ?, 1)
 ORDER BY version DESC, key DESC LIMIT 1"""
@@ -50,7 +50,7 @@ def get_performance(request: _Request, query: schemas.PerformanceQuery) -> schem
     settings = _find_settings(request)
     if not request.may(Scope.READ_VARIABLES):
         settings = replace(settings, split_variable="")
-    list(islice(request.view.performance.catch_up(), _TRANSACTIONS_BEFORE_ANSWER))
+    _catch_up(request)
     period = PERIODS[query.period]
     readings = read_versions(database, settings, period, request.now)
     steps = {row[0]: row[1:] for row in database.execute(_STEPS, (request.name, definition))}
@@ -104,6 +104,13 @@ def set_performance_settings(request: _Request, body: schemas.PerformanceChoice)
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
         entries.put(ProcessSettings(process_id, body.target_ms, body.warning_percent, variable))
     return _describe_settings(entries[process_id])
+
+
+def _catch_up(request: _Request) -> None:
+    deadline = time.process_time() + _SUMMING_SECONDS
+    for _ in request.view.performance.catch_up():
+        if time.process_time() >= deadline:
+            return
 
 
 def _find_definition(request: _Request, version: int | None) -> tuple[int, int, str]:

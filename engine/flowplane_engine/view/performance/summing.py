@@ -29,7 +29,7 @@ _WAITING_ROLES: Final = (Role.TIMER, Role.EVENT, Role.JOIN)
 IS_SHOWN_STEP: Final = """role NOT IN ('process', 'hidden') AND NOT (role = 'container' AND EXISTS (
     SELECT 1 FROM steps item WHERE (item.process_id, item.element_id) = (s.process_id, s.element_id)
         AND item.id > s.id AND item.definition = s.definition))"""
-_NEXT: Final = f"SELECT max(instance), count(*) FROM (SELECT instance FROM unsummed ORDER BY 1 LIMIT {_AT_ONCE})"
+_NEXT: Final = "SELECT max(instance), count(*) FROM (SELECT instance FROM unsummed ORDER BY 1 LIMIT ?)"
 _QUEUED: Final = "FROM unsummed CROSS JOIN instances ON key = instance WHERE instance <= ?"
 _STARTS: Final = f"""
 SELECT definition, started_at / {FINEST_MS} * {FINEST_MS}, count(*)
@@ -54,7 +54,7 @@ DELETE FROM slow_instances WHERE instance IN (
 
 def sum_next(database: sqlite3.Connection) -> bool:
     """Add some of the instances that the sums lack, and return whether more may be left."""
-    last_key, count = database.execute(_NEXT).fetchone()
+    last_key, count = database.execute(_NEXT, (_AT_ONCE,)).fetchone()
     if count:
         with transaction(database):
             _Summing(database).add_queued(last_key)

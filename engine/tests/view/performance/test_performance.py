@@ -175,7 +175,8 @@ def test_an_upgrade_fills_the_sums_from_the_history(shop, monkeypatch):
     shop.database.executescript("DELETE FROM migrations WHERE number = 21; ALTER TABLE elements DROP COLUMN taken_at")
     migrate(shop.database)
     with monkeypatch.context() as patch:
-        patch.setattr(routes, "_TRANSACTIONS_BEFORE_ANSWER", 0)
+        patch.setattr(routes, "_SUMMING_SECONDS", 0)
+        patch.setattr(summing, "_AT_ONCE", 1)
         assert shop.ask(PATH)["is_summing"]
     answer = shop.ask(PATH)
     assert pick(answer["summary"], "started_count", "completed_count", "median_ms") == [2, 1, 10_000]
