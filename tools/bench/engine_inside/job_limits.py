@@ -140,13 +140,13 @@ def _count_most(times: list[int] | list[float], period: int) -> int:
     return max(bisect_left(ordered, first + period) - index for index, first in enumerate(ordered))
 
 
-def measure(nodes: list[RunningNode], job_type: str, case: Case, seconds: int) -> list[Figure]:
-    """Run one case."""
+def measure(runner: asyncio.Runner, nodes: list[RunningNode], job_type: str, case: Case, seconds: int) -> list[Figure]:
+    """Run one case. gRPC needs the same event loop for all."""
     _prepare(nodes, job_type, case, seconds + _WARM_UP_SECONDS)
     workers = Workers(job_type, nodes[0])
     victim = nodes[nodes[0].find_leader()] if case.has_failover else None
     since = time.monotonic() + _WARM_UP_SECONDS
-    asyncio.run(workers.run(nodes, seconds + _WARM_UP_SECONDS, victim))
+    runner.run(workers.run(nodes, seconds + _WARM_UP_SECONDS, victim))
     until = since + seconds
     method = f"work on {case.partitions} of 3 partitions, jobs of {_JOB_SECONDS:g} s, {seconds} s"
     goal: int | None = 90
@@ -163,7 +163,7 @@ def measure(nodes: list[RunningNode], job_type: str, case: Case, seconds: int) -
         worked = sum(max(min(it + _JOB_SECONDS, until) - max(it, since), 0) for it in workers.arrivals)
         use = worked / seconds / _CONCURRENT
         figures = [Figure("most jobs at workers at once", workers.most_held, _CONCURRENT, "", method)]
-    return [*figures, Figure("use of that limit", 100 * use, goal, " %", "the same", is_at_most=False)]
+    return [*figures, Figure("use of that limit", 100 * use, goal, "%", "the same", is_at_most=False)]
 
 
 def main() -> None:
@@ -173,13 +173,13 @@ def main() -> None:
     seconds = parser.parse_args().seconds
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n")
     figures = []
-    with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
+    with TemporaryDirectory(prefix="flowplane-benchmark-") as folder, asyncio.Runner() as runner:
         template = RunningNode([sys.executable, "-m", "flowplane_engine"], Path(folder))
         for is_rate in (False, True):
             with running_cluster(template, 3, 3, "--view", "no") as nodes:
                 cases = Case(is_rate, 1), Case(is_rate, 3), Case(is_rate, 3, has_failover=True)
                 for number, case in enumerate(cases):
-                    figures += measure(nodes, f"work-{number}", case, seconds)
+                    figures += measure(runner, nodes, f"work-{number}", case, seconds)
     print(table(figures))
 
 

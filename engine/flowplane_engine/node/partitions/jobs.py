@@ -150,7 +150,9 @@ class JobDispatcher:
                     self._hand_out_to(waiter, limit, waiters)
                     has_served |= free_slots > 0
         engine = self._host.engine
-        if engine.state.limited_jobs and self._host.execute(engine.settle_job_limits):
+        if not engine.state.limited_jobs:
+            return
+        if self._host.execute(engine.settle_job_limits):
             # The first partition may have granted a share to itself.
             self._host.request_commit()
 
