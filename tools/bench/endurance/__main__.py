@@ -14,7 +14,7 @@ def main() -> None:
     with temporary_home() as home:
         program = provide_engine(home.cache) / "flowplane-engine"
     os.chdir(SOURCE)
-    os.execv(sys.executable, [sys.executable, "-u", "-m", "benchmark.endurance", program, *sys.argv[1:]])
+    os.execv(sys.executable, [sys.executable, "-u", "-m", "benchmark.endurance", str(program), *sys.argv[1:]])
 
 
 if __name__ == "__main__":
