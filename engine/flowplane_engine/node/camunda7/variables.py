@@ -61,7 +61,7 @@ async def _set_one(request: Camunda7Request, *, of_task: bool, is_local: bool) -
 
 
 def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:
-    place = {"of_task": of_task, "is_local": is_local}
+    place: dict[str, Any] = {"of_task": of_task, "is_local": is_local}
     readers: tuple[Scope, ...] = (Scope.READ_INSTANCES,)
     writers: tuple[Scope, ...] = (Scope.WRITE_INSTANCES,)
     if of_task:

@@ -123,7 +123,7 @@ _DEPLOYMENTS: Final = Listing(
 def _get_xml(request: ViewRequest, member: str = "id", condition: str = "1") -> Json:
     definition_id = get_item(_PROCESSES, request, member, condition)["id"]
     xml = read_file(request, definition_id)
-    encoding = detect_encoding(xml)
+    encoding: str = detect_encoding(xml)
     if declared := re.match(rb"""<\?xml[^>]*encoding=["']([\w-]+)""", xml):
         encoding = declared[1].decode()
     return {"id": definition_id, "bpmn20Xml": xml.decode(encoding)}
