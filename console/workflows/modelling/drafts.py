@@ -39,9 +39,14 @@ def editor(page: ViewPage) -> HttpResponse:
         page.query("drafts")
         key = query.get("resource")
         draft = _open_deployed(page, read_key(key)) if key else _make_new(query.get("new", "bpmn"))
-    context = {"draft": draft, "noun": _NOUNS[draft["file_type"]], "csrf_cookie": settings.CSRF_COOKIE_NAME}
-    context["has_quick_check"] = page.can_use(Feature.LINKED_MODELS)
-    response = page.render("editor/editor", context | {"max_name_length": _MAX_NAME_LENGTH})
+    context = {
+        "draft": draft,
+        "noun": _NOUNS[draft["file_type"]],
+        "csrf_cookie": settings.CSRF_COOKIE_NAME,
+        "has_quick_check": page.can_use(Feature.LINKED_MODELS),
+        "max_name_length": _MAX_NAME_LENGTH,
+    }
+    response = page.render("editor/editor", context)
     allow_editor_styles(response)
     return response
 

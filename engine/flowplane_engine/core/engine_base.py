@@ -18,8 +18,8 @@ from flowplane_engine.core.execution.execution import Execution
 from flowplane_engine.core.flow.command_limits import (
     start_slice,
 )
+from flowplane_engine.core.flow.job_limits import JobLimits
 from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
-from flowplane_engine.core.limits.job_limits import JobLimits
 from flowplane_engine.core.migration.migrator import Migrator
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.events import (

@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
+    from flowplane_engine.core.flow.job_limits import JobLimits
     from flowplane_engine.core.flow.job_results import JobResult, PendingChange
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.limits.job_limits import JobLimits
     from flowplane_engine.core.waits.catching import EventCatcher
 
 # Characters of a worker's name that the log keeps, with each of its jobs.

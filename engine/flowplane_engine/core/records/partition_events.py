@@ -154,7 +154,7 @@ class ResourceDeleted(Event, tag=47):
 
 
 class ShareReceived(Event, tag=80):
-    """This partition has a new share of a job limit (`core.limits.job_limits`)."""
+    """This partition has a new share of a job limit (`core.flow.job_limits`)."""
 
     grant: GrantShare
 

@@ -1,4 +1,4 @@
-"""What a partition stores about job limits. `core.limits.job_limits` has the rules."""
+"""What a partition stores about job limits. `core.flow.job_limits` has the rules."""
 
 from __future__ import annotations
 
