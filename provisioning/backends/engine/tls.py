@@ -78,7 +78,6 @@ def issue_certificate(
 ) -> x509.Certificate:
     """Return a server certificate for `names` and the loopback address."""
     expires = min(now + LIFETIME, authority.certificate.not_valid_after_utc)
-    issuer_id = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
     return (
         x509.CertificateBuilder()
         .subject_name(x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, names[0][:64])]))
@@ -90,9 +89,18 @@ def issue_certificate(
         .add_extension(x509.SubjectAlternativeName(_alternative_names(names)), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
-        .add_extension(issuer_id, critical=False)
+        .add_extension(_key_identifier_of(authority), critical=False)
         .sign(authority.key, hashes.SHA256())
     )
+
+
+def _key_identifier_of(authority: Authority) -> x509.AuthorityKeyIdentifier:
+    """Repeat the authority's own identifier. Tools derive it in different ways, and clients compare the two."""
+    try:
+        own = authority.certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    except x509.ExtensionNotFound:
+        return x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
+    return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(own)
 
 
 def _alternative_names(names: list[str]) -> list[x509.GeneralName]:

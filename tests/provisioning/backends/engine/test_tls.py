@@ -1,0 +1,21 @@
+"""OpenSSL accepts an engine's certificate, whichever tool has created the authority."""
+
+import subprocess
+
+import pytest
+
+from provisioning.backends.engine.tls import KeyPair, ensure_key_pair, load_authority
+
+
+@pytest.mark.parametrize("identifier", ["hash", "0123456789abcdef", "none"])
+def test_a_certificate_is_valid_with_any_key_identifier_of_its_authority(tmp_path, identifier):
+    def openssl(arguments):
+        subprocess.run(["openssl", *arguments.split()], cwd=tmp_path, check=True)
+
+    openssl(
+        "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=Authority -keyout ca.key -out ca.pem "
+        f"-addext subjectKeyIdentifier={identifier} -addext authorityKeyIdentifier=none"
+    )
+    authority = load_authority(tmp_path / "ca.pem", tmp_path / "ca.key")
+    (tmp_path / "engine.pem").write_bytes(ensure_key_pair(KeyPair(b"", b""), authority, ["engine.example"]).chain)
+    openssl("verify -CAfile ca.pem engine.pem")
