@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING
 from uuid import uuid4
 
 from common.errors import Permanent, Temporary
+from flowplane_shared.aws_identity import find_identity_kind
 from provisioning.backends.engine.stores.bucket import Version
 from provisioning.backends.engine.stores.store import (
     RECONCILE_TIMEOUT,
@@ -128,8 +130,16 @@ def _policy_of(store: BackupStore, folder: str, *, allows_kms: bool) -> str:
 
 
 def _probe(store: BackupStore) -> KeyScope:
-    if store.is_amazon and store.access_key and not store.role_arn:
-        return KeyScope(reason="Amazon S3 issues scoped keys only for a role, and the store’s settings name none.")
+    if store.is_amazon and not store.role_arn:
+        reason = "Amazon S3 issues scoped keys only for a role, and the store’s settings name none."
+        if store.access_key:
+            return KeyScope(reason=reason)
+        if find_identity_kind(os.environ) == "container":
+            # The key of EKS Pod Identity has all rights of Flowplane's role, which may reach far beyond the bucket.
+            raise Temporary(
+                f"{reason} Engines get no key until an operator sets FLOWPLANE_BACKUP_S3_ROLE_ARN, the chart’s "
+                "backupStore.roleArn, or role_arn for the region’s own store."
+            )
     client = StoreClient(store, RECONCILE_TIMEOUT)
     # This also shows that a refusal below is not due to a wrong key.
     client.ensure_bucket()

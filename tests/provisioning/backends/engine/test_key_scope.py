@@ -15,6 +15,7 @@ from provisioning.backends.engine.stores import identity, key_scope
 from provisioning.backends.engine.stores.store import BackupStore
 
 ROLE = "arn:aws:iam::123456789012:role/engines"
+POD_KEY = {"AccessKeyId": "own", "SecretAccessKey": "b", "Token": b"null".hex(), "Expiration": "2999-01-01T00:00:00Z"}
 KMS_ACTIONS = {"GET": "kms:Decrypt", "PUT": "kms:GenerateDataKey"}
 
 
@@ -25,7 +26,12 @@ class Amazon(BaseHTTPRequestHandler):
         url = urlsplit(self.path)
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         query = dict(parse_qsl(url.query) + parse_qsl(body))
-        status, xml = self.issue_key(query) if "Action" in query else self.use_bucket(url.path[1:], query)
+        if url.path == "/pod-identity":
+            status, xml = 200, json.dumps(POD_KEY)
+        elif "Action" in query:
+            status, xml = self.issue_key(query)
+        else:
+            status, xml = self.use_bucket(url.path[1:], query)
         self.send_response(status)
         self.send_header("Content-Type", "application/xml")
         self.end_headers()
@@ -35,6 +41,8 @@ class Amazon(BaseHTTPRequestHandler):
 
     def issue_key(self, query):
         policy = query.get("Policy", "null")
+        if not query.get("RoleArn"):
+            return 400, "<Error><Code>ValidationError</Code></Error>"
         if self.server.refused_text and self.server.refused_text in policy:
             return 400, "<Error><Code>PackedPolicyTooLarge</Code></Error>"
         key = (
@@ -115,3 +123,13 @@ def test_engines_never_get_flowplanes_key_because_their_own_does_not_work(amazon
     amazon.refused_text = refused_text
     with pytest.raises(Temporary, match=cause):
         key_scope.find_scope(amazon.store)
+
+
+def test_with_pod_identity_engines_get_a_scoped_key_or_none(amazon, monkeypatch, tmp_path):
+    monkeypatch.delenv("AWS_WEB_IDENTITY_TOKEN_FILE")
+    monkeypatch.delenv("AWS_ROLE_ARN")
+    monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", f"{amazon.store.endpoint}/pod-identity")
+    monkeypatch.setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", str(tmp_path / "token"))
+    with pytest.raises(Temporary, match=r"backupStore\.roleArn"):
+        key_scope.find_scope(amazon.store)
+    assert key_scope.find_scope(replace(amazon.store, role_arn=ROLE)).hours
