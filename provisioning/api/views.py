@@ -184,7 +184,8 @@ class RevokeAccessView(ClusterActionView):
 @describe_action(
     "resize_cluster",
     "Resize a cluster",
-    "The new size must have the same partition count and replication factor.",
+    "The new size may have more partitions, and may turn a single node into a replicated cluster. Both need the engine "
+    "1.7.0 or later. A resize cannot remove partitions, or change the replication factor of a replicated cluster.",
     schemas.Resize,
 )
 class ResizeView(ClusterActionView):

@@ -79,7 +79,7 @@ class ClusterCreation(StrictSerializer):
         required=False,
         default=None,
         allow_null=True,
-        help_text="Create the cluster from this backup, in any region. The size must have the same partition count.",
+        help_text="Create the cluster from this backup, in any region. The size must have at least as many partitions.",
     )
     from_cluster = serializers.UUIDField(
         required=False,
