@@ -6,6 +6,7 @@ whitespace.
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Callable, Mapping
 from ipaddress import IPv4Network, IPv6Network, ip_network
@@ -125,6 +126,21 @@ class Environment:
             return tuple(ip_network(entry, strict=False) for entry in text.replace(",", " ").split())
 
         return self._parse(name, "", parse, "IP addresses or networks such as 127.0.0.1,10.0.0.0/8", lambda _: True)
+
+    def addresses_by_region(self, name: str) -> dict[str, tuple[str, int]]:
+        """Parse comma-separated `REGION=HOST:PORT` into each region's host and port."""
+
+        def parse(text: str) -> dict[str, tuple[str, int]]:
+            addresses = {}
+            for entry in text.replace(",", " ").split():
+                found = re.fullmatch(r"([\w-]+)=([\w.-]+):(\d+)", entry)
+                if not found or found[1] in addresses or int(found[3]) not in range(1, 65536):
+                    raise ValueError(entry)
+                addresses[found[1]] = (found[2], int(found[3]))
+            return addresses
+
+        expected = "at most one address for each region, such as north=edge:443,south=10.0.0.7:443"
+        return self._parse(name, "", parse, expected, lambda _: True)
 
     def program(self, name: str) -> str:
         """Return the absolute path of an executable file, or "" if the variable is not set."""

@@ -25,7 +25,10 @@ def query_any_node(actor: Actor, row: Cluster, target: str) -> dict[str, Any] | 
     authority = trust.read_certificates(settings.CA_CERT_FILE)
     if not (row.endpoint_grpc and row.lifecycle == Lifecycle.RUNNING and authority):
         return None
-    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS, region=row.region_id, part=target)
+    edge = settings.INTERNAL_EDGES.get(row.region_id)
+    client = ViewClient(
+        row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS, region=row.region_id, part=target, edge=edge
+    )
     try:
         response = client.request("GET", target, token=tokens.issue_view_token(actor, row.audience_id))
     except (NoResponse, pools.NoSlot):

@@ -121,8 +121,9 @@ def send(
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
     token = (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
+    edge = settings.INTERNAL_EDGES.get(row.region_id)
     try:
-        response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id).request(
+        response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id, edge=edge).request(
             route.method, target, token=token, body=body, idempotency_key=idempotency_key
         )
     except NoResponse as error:

@@ -23,6 +23,17 @@ def test_a_variable_is_read() -> None:
     assert environment(NAME="value").text("NAME") == "value"
 
 
+def test_each_region_may_have_an_address() -> None:
+    found = environment(NAME="north=edge:443, eu-2=10.0.0.7:8443").addresses_by_region("NAME")
+    assert found == {"north": ("edge", 443), "eu-2": ("10.0.0.7", 8443)}
+
+
+@pytest.mark.parametrize("text", ["edge:443", "north=edge", "north=edge:65536", "north=https://a:1", "a=b:1,a=c:1"])
+def test_a_malformed_address_of_a_region_is_refused(text: str) -> None:
+    with pytest.raises(ImproperlyConfigured, match="such as north=edge:443"):
+        environment(NAME=text).addresses_by_region("NAME")
+
+
 def test_a_file_may_hold_the_value(tmp_path: Path) -> None:
     secret = tmp_path / "secret"
     secret.write_text("  value\n")

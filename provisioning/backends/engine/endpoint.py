@@ -18,12 +18,16 @@ UNREACHABLE = (
 )
 
 
-def connect(address: str, *, authority: str, seconds: float) -> HTTPSConnection:
-    """Return a verified connection to host:port. Raises `OSError` or urllib3's `HTTPError`."""
+def connect(address: str, *, authority: str, seconds: float, edge: tuple[str, int] | None = None) -> HTTPSConnection:
+    """Return a verified connection to host:port. Raises `OSError` or urllib3's `HTTPError`.
+
+    With an `edge`, the connection goes there, and the host is only named in the TLS handshake.
+    """
     host, _, port = address.rpartition(":")
     # These names mean this machine (RFC 6761). gRPC and curl know that, but many system resolvers do not.
     is_local = f".{host}".endswith(".localhost")
-    connection = HTTPSConnection("127.0.0.1" if is_local else host, int(port), timeout=seconds, server_hostname=host)
+    target = edge or ("127.0.0.1" if is_local else host, int(port))
+    connection = HTTPSConnection(*target, timeout=seconds, server_hostname=host)
     with ExitStack() as on_error:
         on_error.callback(connection.close)
         connection.ssl_context = _tls_context(authority)

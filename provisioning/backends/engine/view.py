@@ -39,7 +39,7 @@ class NoResponse(Exception):
 
 
 class ViewClient:
-    """A client of one endpoint. It follows no redirect, uses no proxy, and never sends a request twice."""
+    """A client of one endpoint. It follows no redirect, uses no HTTP proxy, and never sends a request twice."""
 
     def __init__(
         self,
@@ -49,15 +49,18 @@ class ViewClient:
         timeouts: RequestTimeouts = TIMEOUTS,
         region: str = "",
         part: str = "view",
+        edge: tuple[str, int] | None = None,
     ) -> None:
         """`address` is host:port, and `authority` the PEM certificates that may have signed the engine's.
 
         Each `part` of a cluster has its own slots and circuit breaker, because a node responds while its view hangs.
+        `edge` is the host and port of a proxy that passes TLS through, if this process is not to resolve `address`.
         """
         self._address = address
         self._authority = authority
         self._timeouts = timeouts
         self._region = region
+        self._edge = edge
         self._pool_target = f"{address} {part}"
 
     def request(
@@ -105,7 +108,7 @@ class ViewClient:
 
     def _connect(self) -> HTTPSConnection:
         try:
-            return connect(self._address, authority=self._authority, seconds=self._timeouts.connect)
+            return connect(self._address, authority=self._authority, seconds=self._timeouts.connect, edge=self._edge)
         except _NETWORK_ERRORS as error:
             raise NoResponse(f"cannot connect to {self._address}: {error}", was_sent=False) from None
 

@@ -88,6 +88,16 @@ def test_an_endpoint_with_another_name_gets_no_token(api, alice, serve, view):
     assert (response.status_code, response["Retry-After"], received, repair_events()) == (503, "5", [], [])
 
 
+@pytest.mark.parametrize(("host", "status"), [(HOST, 200), ("other.flowplane.localhost", 503)])
+def test_an_internal_edge_replaces_the_address_but_not_the_name(api, alice, serve, cluster, settings, host, status):
+    serve(http(200, b'{"items": []}'), host=host)
+    settings.INTERNAL_EDGES = {cluster.region_id: ("127.0.0.1", int(cluster.endpoint_grpc.rpartition(":")[2]))}
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        Cluster.objects.filter(pk=cluster.pk).update(endpoint_grpc=f"{HOST}:{closed.getsockname()[1]}")
+        assert api(alice).get(f"/api/v1/clusters/{cluster.pk}/view/stalls").status_code == status
+
+
 def test_a_silent_endpoint_times_out(cluster, serve, settings):
     serve(None)
     authority = trust.read_certificates(settings.CA_CERT_FILE)
