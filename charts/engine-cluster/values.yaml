@@ -141,6 +141,8 @@ backupStore:
   network:
     # The store's addresses and port. Apart from DNS and webhooks, this is the only egress allowed by default.
     cidr: ""
+    # Beside or instead of cidr, such as the pods of a store in this Kubernetes cluster: a list of NetworkPolicyPeer.
+    peers: []
     port: 443
 
 # How often the engine copies its log to backupStore, for a restore to a point in time. 0 is off. Needs release 1.2.

@@ -1,6 +1,7 @@
 # The Flowplane control plane: web, worker, clock, watch and the migration Job. values.schema.json rejects values that
 # are not listed here. Required: image.repository, addresses, mail.from, region and networkPolicy.
 # docs/admin/install-kubernetes.md lists the Secrets that you must create first.
+# trial.yaml has all values for a trial, which needs no Secrets from you.
 # The folder platforms has values for EKS, GKE, AKS and OpenShift.
 
 global:
@@ -147,6 +148,30 @@ region:
   # Secret with one kubeconfig per region, named <slug>.yaml. If set, Flowplane gets no permissions in the Kubernetes
   # cluster that it runs in. README.md explains how to grant them in the others.
   kubeconfigSecret: ""
+
+edge:
+  # Runs HAProxy as the first region's edge, and opens the network policies between it, the engines and Flowplane.
+  # Make *.<region.domain> resolve to the Service `edge`, which listens on region.edgePort.
+  enabled: false
+  # Any image with haproxy 3.0 or later, and sleep.
+  image: haproxy:3.0
+  replicas: 2
+  # For each pod. Further clients wait. Raise memoryMiB with it.
+  maxConnections: 4000
+  # The DNS domain of the Kubernetes cluster's Services.
+  clusterDomain: cluster.local
+  service:
+    # With NodePort, region.edgePort is also the node port, so it must be in Kubernetes' range for those.
+    type: LoadBalancer
+    annotations: {}
+    loadBalancerClass: ""
+    loadBalancerSourceRanges: []
+  memoryMiB: 256
+  cpuMillis: 100
+  resources: {}
+  annotations: {}
+  podLabels: {}
+  podAnnotations: {}
 
 backupStore:
   # An S3 store for engines' backups.
@@ -303,7 +328,7 @@ caBundle:
   key: ca.crt
 
 serviceAccount:
-  # Added to all ServiceAccounts.
+  # Added to all ServiceAccounts but the edge's.
   annotations: {}
 
 service:
@@ -395,12 +420,15 @@ networkPolicy:
   # your own public networks under except. A private one needs extraEgress and FLOWPLANE_OUTBOUND_PRIVATE_NETWORKS.
   outbound: {enabled: true, ports: [443], except: []}
   # The clusters' own addresses, where web asks their views: the edge proxies of all regions. For node ports, endPort
-  # makes port the first of a range.
+  # makes port the first of a range. The chart's own edge needs no entry.
   engines: {peers: [], port: 443, endPort: 0}
 
 # For evaluation only: a bundled PostgreSQL and Redis, one pod each, without backups or failover. They use the same
 # Secrets as external servers. Use the hosts trial-postgres and trial-redis, and alphanumeric passwords.
 trial:
+  # Generates all Secrets, shows mail in the console instead of sending it, and lets a port-forward to the edge reach the
+  # console and the API. Turn it on with the file trial.yaml.
+  standalone: false
   postgres:
     enabled: false
     # Any image with the server's programs on the path or in /usr/lib/postgresql, bash, and a user 999.
@@ -413,4 +441,12 @@ trial:
     # Any image with redis-server and bash.
     image: redis:7
     memoryMiB: 128
+    resources: {}
+  # A backup store in one pod, in place of backupStore.endpoint. It has no scoped keys, so all engines share its key.
+  store:
+    enabled: false
+    # Any image with rclone, sh and find.
+    image: rclone/rclone:1.73.3
+    storageMiB: 4096
+    memoryMiB: 256
     resources: {}

@@ -7,6 +7,7 @@ import os
 from typing import TYPE_CHECKING
 
 from embedded.processes import run
+from embedded.setup import CHECKOUT
 from tools.testbed import images
 from tools.testbed.bed import NODE_ADDRESS
 from tools.testbed.build import CNI_FOLDER
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from tools.testbed.plane import Plane
 
 NODE_POD_NETWORK = "10.244.0.0/24"
+EDGE_CONFIGURATION = CHECKOUT / "charts" / "flowplane" / "files" / "edge.cfg"
 RESOLVER_OPTIONS = "options timeout:2 attempts:3"
 # These plugins are not used, and each logs long warnings about missing support.
 DISABLED_PLUGINS = (
@@ -214,7 +216,8 @@ def _start_dns_and_edge(plane: Plane) -> None:
     addresses = {"NAME_SERVER": plane.name_server, "EDGE": plane.edge}
     folder = str(plane.programs.folder)
     apply_manifest(plane, "dns.yaml", DOMAIN=plane.domain, IMAGE=images.PAUSE, PROGRAMS=folder, **addresses)
-    apply_manifest(plane, "edge.yaml", IMAGE=images.EDGE, **addresses)
+    configuration = json.dumps(EDGE_CONFIGURATION.read_text())
+    apply_manifest(plane, "edge.yaml", IMAGE=images.EDGE, CONFIGURATION=configuration, **addresses)
     for namespace, name in (("kube-system", "coredns"), ("flowplane-edge", "edge")):
         rollout = ("-n", namespace, "rollout", "status", f"deployment/{name}", "--timeout=5s")
         plane.wait_for(f"{name} is ready", *rollout, seconds=90)

@@ -1,4 +1,4 @@
-"""Flowplane's image as the Containerfile describes it, and images for the chart's evaluation databases.
+"""Flowplane's image as the Containerfile describes it, and images for the chart's evaluation servers.
 
 Only tests that run Flowplane in pods need them, so a node does not import them at startup.
 """
@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from embedded.installing.conda import provide_prefix
 from embedded.setup import CHECKOUT
 from tools.testbed import assembly, layers, oci
 from tools.testbed.cache import build_cached
@@ -23,6 +24,7 @@ NEWER_POSTGRES = "localhost/newer-postgres:testbed"
 # The Debian suite and packages of each.
 SERVERS_CONTENTS = {SERVERS: ("bookworm", "postgresql-15,redis-server"), NEWER_POSTGRES: ("trixie", "postgresql-17")}
 SERVERS_USER = 999
+STORE = "localhost/trial-store:testbed"
 
 
 def provide(cache: Path) -> list[Path]:
@@ -55,9 +57,13 @@ def _provide_servers(cache: Path) -> Path:
         Image(name, [layers.provide_debian(cache, suite, packages, hook)], command=["bash"], user=user)
         for name, (suite, packages) in SERVERS_CONTENTS.items()
     ]
+    rclone = provide_prefix(cache, "rclone") / "bin" / "rclone"
 
     def build(folder: Path) -> None:
-        oci.write_archive(folder / oci.ARCHIVE, images)
+        program = oci.write_layer(folder / "rclone.tar", [(rclone, "usr/local/bin/rclone")])
+        store = replace(images[0], name=STORE, layers=[*images[0].layers, program])
+        oci.write_archive(folder / oci.ARCHIVE, [*images, store])
+        program.unlink()
 
-    inputs = [repr(images).encode(), Path(oci.__file__).read_bytes()]
+    inputs = [repr(images).encode(), bytes(rclone), Path(oci.__file__).read_bytes()]
     return build_cached(cache, "trial-servers", inputs, build) / oci.ARCHIVE

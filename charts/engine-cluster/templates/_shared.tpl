@@ -293,8 +293,8 @@ fixed address, so the second rule opens all public addresses but those in `excep
 {{- fail (printf "%sextraEnv: the chart sets %s. Use the chart's value for it." $.at .name) -}}
 {{- end -}}
 {{- end -}}
-{{- if and ($values.backupStore).enabled $hasPolicies (not ($values.backupStore.network).cidr) -}}
-{{- fail (printf "%sbackupStore.network.cidr: is required so that the engine can reach the store (for example 198.51.100.7/32)." .at) -}}
+{{- if and ($values.backupStore).enabled $hasPolicies (not (or ($values.backupStore.network).cidr ($values.backupStore.network).peers)) -}}
+{{- fail (printf "%sbackupStore.network.cidr: is required so that the engine can reach the store (for example 198.51.100.7/32). For a store in pods, set backupStore.network.peers instead." .at) -}}
 {{- end -}}
 {{- if and (eq (toString ($values.edge).kind) "tlsRoute") (not (and ($values.edge.tlsRoute).gateway ($values.edge.tlsRoute).grpcListener)) -}}
 {{- fail (printf "%sedge.tlsRoute: set gateway and grpcListener, the Gateway and its listener for gRPC." .at) -}}

@@ -174,8 +174,13 @@ spec:
   policyTypes: [Egress]
   egress:
     - to:
+        {{- with .Values.backupStore.network.cidr }}
         - ipBlock:
-            cidr: {{ .Values.backupStore.network.cidr | quote }}
+            cidr: {{ quote . }}
+        {{- end }}
+        {{- with .Values.backupStore.network.peers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       ports:
         - port: {{ int .Values.backupStore.network.port }}
           protocol: TCP

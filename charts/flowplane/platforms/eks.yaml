@@ -13,6 +13,12 @@ ingress:
     # The default path / refuses a request whose host is a pod's address.
     alb.ingress.kubernetes.io/healthcheck-path: /healthz
 
+edge:
+  # If you enable the edge, it gets a Network Load Balancer that connects directly to its pods.
+  service:
+    loadBalancerClass: service.k8s.aws/nlb
+    annotations: {service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip}
+
 networkPolicy:
   # The VPC CNI sees the address of the Service `kubernetes`, which differs between Kubernetes clusters.
   kubernetesApi: {anyAddress: true, port: 443}

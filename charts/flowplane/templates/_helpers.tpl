@@ -27,6 +27,18 @@ matchExpressions:
     values: {{ .components | toJson }}
 {{- end }}
 
+{{/* A NetworkPolicyPeer for the pods of one `component`, as JSON. It works from any namespace. */}}
+{{- define "flowplane.peer" -}}
+{{- $namespace := dict "matchLabels" (dict "kubernetes.io/metadata.name" .root.Release.Namespace) -}}
+{{ toJson (dict "namespaceSelector" $namespace "podSelector" (dict "matchLabels" (include "flowplane.selector" . | fromYaml))) }}
+{{- end }}
+
+{{/* A NetworkPolicyPeer for all engines in this Kubernetes cluster, as JSON. */}}
+{{- define "flowplane.enginePeer" -}}
+{{- $namespaces := dict "matchLabels" (dict "app.kubernetes.io/managed-by" "flowplane") -}}
+{{ toJson (dict "namespaceSelector" $namespaces "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/name" "engine-cluster"))) }}
+{{- end }}
+
 {{- define "flowplane.metadata" -}}
 name: {{ .name | default .component }}
 namespace: {{ .root.Release.Namespace }}
@@ -46,6 +58,7 @@ namespace: {{ .root.Release.Namespace }}
 {{- /* These processes read the region's values once, so a change has to restart them. */ -}}
 {{- $_ := set $annotations "checksum/region-values" (include "flowplane.regionValues" .root | sha256sum) -}}
 {{- end -}}
+{{- with .configuration }}{{ $_ := set $annotations "checksum/configuration" (sha256sum .) }}{{ end -}}
 {{ include "shared.labelsAndAnnotations" (dict "root" .root "own" (include "flowplane.selector" .) "labels" $labels "annotations" $annotations) }}
 {{- end }}
 
@@ -114,7 +127,9 @@ enableServiceLinks: false
 {{- include "shared.pullSecrets" .root }}
 {{ include "shared.podSecurityContext" . }}
 {{- $scheduling := deepCopy .root.Values.scheduling }}
-{{- if has .component (list "web" "worker" "clock" "watch") }}
+{{- if include "flowplane.usesMailbox" . }}
+{{- $scheduling = merge $scheduling (include "flowplane.besideMailbox" . | fromYaml) }}
+{{- else if has .component (list "web" "worker" "clock" "watch" "edge") }}
 {{- $scheduling = merge $scheduling (include "flowplane.spread" . | fromYaml) }}
 {{- end }}
 {{- include "shared.scheduling" (dict "scheduling" $scheduling "selector" (include "flowplane.selector" .)) }}

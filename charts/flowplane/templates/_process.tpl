@@ -9,7 +9,9 @@
 
 {{/* All host names that web accepts. */}}
 {{- define "flowplane.hosts" -}}
-{{ concat (include "flowplane.publicHosts" . | fromJsonArray) .Values.addresses.alsoAllowed | uniq | join "," }}
+{{- $hosts := concat (include "flowplane.publicHosts" . | fromJsonArray) .Values.addresses.alsoAllowed -}}
+{{- if .Values.trial.standalone }}{{ $hosts = append $hosts (printf "web.%s.svc" .Release.Namespace) }}{{ end -}}
+{{ $hosts | uniq | join "," }}
 {{- end }}
 
 {{- define "flowplane.trustedProxies" -}}
@@ -88,6 +90,9 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_CA_KEY_FILE, value: {{ $folder }}/authority.key}
   - {name: FLOWPLANE_ENGINE_IMAGE, value: {{ $values.region.engineImage | quote }}}
   - {name: FLOWPLANE_EDGE_PORT, value: {{ int $values.region.edgePort | quote }}}
+  {{- if and ($values.edge).enabled (or $isReconciler (eq .component "web")) }}
+  - {name: FLOWPLANE_INTERNAL_EDGES, value: "{{ $values.region.slug }}=edge:{{ int $values.region.edgePort }}"}
+  {{- end }}
   {{- if or $isReconciler (eq .component "watch") }}
   - {name: FLOWPLANE_REGION_VALUES_DIR, value: {{ $folder }}/regions}
   {{- end }}
@@ -95,7 +100,7 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_KUBECONFIG_DIR, value: /etc/kubeconfigs}
   {{- end }}
   {{- if and $values.backupStore.enabled (or $isReconciler (eq .component "web")) }}
-  - {name: FLOWPLANE_BACKUP_S3_ENDPOINT, value: {{ $values.backupStore.endpoint | quote }}}
+  - {name: FLOWPLANE_BACKUP_S3_ENDPOINT, value: {{ include "flowplane.storeEndpoint" .root | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_REGION, value: {{ $values.backupStore.region | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_BUCKET, value: {{ $values.backupStore.bucket | quote }}}
   - {name: FLOWPLANE_BACKUP_S3_PATH_STYLE, value: {{ ternary "on" "off" $values.backupStore.pathStyle | quote }}}
@@ -271,6 +276,10 @@ volumes:
       secretName: {{ .root.Values.region.kubeconfigSecret | quote }}
       defaultMode: 0440
   {{- end }}
+  {{- if include "flowplane.usesMailbox" . }}
+  - name: mailbox
+    persistentVolumeClaim: {claimName: trial-mailbox}
+  {{- end }}
   {{- include "shared.extraVolumes" .root | indent 2 }}
 {{- end }}
 
@@ -283,6 +292,9 @@ volumeMounts:
   {{- end }}
   {{- if and .root.Values.region.kubeconfigSecret (ne .component "web") }}
   - {name: kubeconfigs, mountPath: /etc/kubeconfigs, readOnly: true}
+  {{- end }}
+  {{- if include "flowplane.usesMailbox" . }}
+  - {name: mailbox, mountPath: /mailbox}
   {{- end }}
   {{- include "shared.extraVolumeMounts" .root | indent 2 }}
 {{- end }}

@@ -1,16 +1,34 @@
-{{/* The first region's values for the engine's chart. As a subchart would, it inherits the global ones. */}}
+{{/*
+The first region's values for the engine's chart. As a subchart would, it inherits the global ones. The engines' network
+policies also get the pods of this release that engines talk to.
+*/}}
 {{- define "flowplane.regionValues" -}}
 {{- $values := deepCopy (.Values.region.values | default dict) -}}
 {{- range $name, $value := pick (.Values.global | default dict) "imageRegistry" "imagePullSecrets" -}}
 {{- $own := $values.global | default dict -}}
 {{- if and $value (not (hasKey $own $name)) }}{{ $_ := set $values "global" (set $own $name $value) }}{{ end -}}
 {{- end -}}
+{{- if (.Values.edge).enabled -}}
+{{- $policy := $values.networkPolicy | default dict -}}
+{{- $edge := include "flowplane.peer" (dict "root" . "component" "edge") | fromJson -}}
+{{- $_ := set $values "networkPolicy" (set $policy "clientsFrom" (append ($policy.clientsFrom | default list) $edge)) -}}
+{{- end -}}
+{{- if (.Values.trial.store).enabled -}}
+{{- $store := include "flowplane.peer" (dict "root" . "component" "trial-store") | fromJson -}}
+{{- $values = merge $values (dict "backupStore" (dict "network" (dict "peers" (list $store) "port" 9000))) -}}
+{{- end -}}
+{{- if .Values.trial.standalone -}}
+{{- /* The API's address is on the person's own machine, which no pod can reach. */ -}}
+{{- $auth := dict "tokenUrl" (printf "http://web.%s.svc/oauth/token" .Release.Namespace) -}}
+{{- $web := include "flowplane.peer" (dict "root" . "component" "web") | fromJson -}}
+{{- $values = merge $values (dict "auth" $auth "networkPolicy" (dict "tokenEndpoint" (dict "peers" (list $web) "port" 8000))) -}}
+{{- end -}}
 {{ toYaml $values }}
 {{- end }}
 
 {{/* Rejects values at install time that the engine chart would only reject when a customer creates a cluster. */}}
 {{- define "flowplane.validateRegion" -}}
-{{- $values := deepCopy (.Values.region.values | default dict) -}}
+{{- $values := include "flowplane.regionValues" . | fromYaml -}}
 {{- range $path, $allowed := .Files.Get "set-by-flowplane.yaml" | fromYaml -}}
 {{- $names := splitList "." $path -}}
 {{- $group := $values -}}

@@ -16,9 +16,18 @@
 {{- end -}}
 {{- include "shared.validateRepository" (dict "repository" .Values.image.repository "at" "image.repository" "advice" "Use image.tag or image.digest for those.") -}}
 {{- include "shared.validateRepository" (dict "repository" .Values.region.engineImage "at" "region.engineImage" "advice" "Each cluster's release is its tag.") -}}
+{{- include "flowplane.validateTrial" . -}}
+{{- if (.Values.edge).enabled -}}
+{{- if not (and .Values.edge.image .Values.edge.maxConnections .Values.edge.clusterDomain) -}}
+{{- fail "edge: has no defaults with --reuse-values. Use --reset-then-reuse-values." -}}
+{{- end -}}
+{{- if .Values.region.kubeconfigSecret -}}
+{{- fail "edge.enabled: the edge reaches only engines in its own Kubernetes cluster, but region.kubeconfigSecret puts them elsewhere. docs/admin/kubernetes.md shows how to run the edge there." -}}
+{{- end -}}
+{{- end -}}
 {{- if .Values.backupStore.enabled -}}
 {{- range $name := list "endpoint" "bucket" -}}
-{{- if not (get $.Values.backupStore $name) -}}
+{{- if not (get (dict "endpoint" (include "flowplane.storeEndpoint" $) "bucket" $.Values.backupStore.bucket) $name) -}}
 {{- fail (printf "backupStore.%s: is required when backupStore.enabled is true." $name) -}}
 {{- end -}}
 {{- end -}}
@@ -68,7 +77,7 @@
 {{- fail "networkPolicy.metricsFrom: is required so that Prometheus can reach web." -}}
 {{- end -}}
 {{- end -}}
-{{- range $name, $process := pick .Values "web" "worker" "clock" "watch" "migration" "backup" -}}
+{{- range $name, $process := pick .Values "web" "worker" "clock" "watch" "migration" "backup" "edge" -}}
 {{- $request := include "shared.millis" ((($process.resources).requests).cpu | default (print $process.cpuMillis "m")) -}}
 {{- include "shared.validateCpuLimit" (dict "at" (print $name ".") "limit" (($process.resources).limits).cpu "request" $request) -}}
 {{- end -}}
@@ -84,13 +93,13 @@
 {{- if and (not $policy.broker.peers) (not .Values.trial.redis.enabled) -}}
 {{- fail "networkPolicy.broker.peers: is required so that Flowplane can reach Redis." -}}
 {{- end -}}
-{{- if not $policy.mail.peers -}}
+{{- if not (or $policy.mail.peers .Values.trial.standalone) -}}
 {{- fail "networkPolicy.mail.peers: is required. Without it, no mail is sent and users cannot sign up." -}}
 {{- end -}}
 {{- if not (or $policy.kubernetesApi.peers $policy.kubernetesApi.anyAddress) -}}
 {{- fail "networkPolicy.kubernetesApi.peers: is required so that Flowplane can reach its regions. List the API servers' addresses, and on EKS also the address of the Service `kubernetes`. Or set networkPolicy.kubernetesApi.anyAddress, which works with every network plugin." -}}
 {{- end -}}
-{{- if and (or .Values.backupStore.enabled .Values.backupStore.regionsSecret) (not $policy.backupStore.peers) -}}
+{{- if and (or .Values.backupStore.enabled .Values.backupStore.regionsSecret) (not $policy.backupStore.peers) (not (.Values.trial.store).enabled) -}}
 {{- fail "networkPolicy.backupStore.peers: is required so that Flowplane can manage backups." -}}
 {{- end -}}
 {{- end -}}

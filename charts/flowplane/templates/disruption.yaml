@@ -1,5 +1,7 @@
 {{- $root := . -}}
-{{- range list "web" "worker" "clock" }}
+{{- $components := list "web" "worker" "clock" -}}
+{{- if (.Values.edge).enabled }}{{ $components = append $components "edge" }}{{ end -}}
+{{- range $components }}
 {{- if gt (int (get $root.Values .).replicas) 1 }}
 ---
 # Only with multiple replicas: a budget for a single pod could only forbid all evictions, which blocks node drains.

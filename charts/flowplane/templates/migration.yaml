@@ -11,6 +11,15 @@ content, because Jobs are immutable and each Flowplane release needs a new one.
 restartPolicy: Never
 terminationGracePeriodSeconds: 30
 initContainers:
+  {{- if $.Values.trial.standalone }}
+  # PostgreSQL's image may take minutes to arrive, and each failed attempt would double the Job's delay.
+  - name: wait-for-database
+    image: {{ include "flowplane.image" $ | quote }}
+    imagePullPolicy: {{ $.Values.image.pullPolicy }}
+    command: [/bin/sh, -c, "until pg_isready --host trial-postgres --username flowplane_owner; do sleep 2; done"]
+    {{- include "flowplane.resources" $.Values.migration | nindent 4 }}
+    {{- include "flowplane.containerSecurity" . | nindent 4 }}
+  {{- end }}
   - name: migrate
     image: {{ include "flowplane.image" $ | quote }}
     imagePullPolicy: {{ $.Values.image.pullPolicy }}

@@ -37,7 +37,13 @@ spec:
   egress:
     {{- include "shared.extraEgress" . | nindent 4 }}
 {{- end }}
-{{- with concat ($policy.webFrom | default list) ($policy.metricsFrom | default list) }}
+{{- $peers := dict "engines" (include "flowplane.enginePeer" . | fromJson) }}
+{{- range list "web" "worker" "clock" "edge" "trial-store" }}
+{{- $_ := set $peers . (include "flowplane.peer" (dict "root" $root "component" .) | fromJson) }}
+{{- end }}
+{{- $webFrom := concat ($policy.webFrom | default list) ($policy.metricsFrom | default list) }}
+{{- if .Values.trial.standalone }}{{ $webFrom = concat $webFrom (list $peers.edge $peers.engines) }}{{ end }}
+{{- with $webFrom }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -148,8 +154,38 @@ spec:
   egress:
     {{- include "shared.cloudIdentityRules" $public | nindent 4 }}
 {{- end }}
-{{- $destinations := list (dict "name" "kubernetes-api" "target" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) -}}
-{{- if or .Values.backupStore.enabled .Values.backupStore.regionsSecret }}
+{{- $api := deepCopy $policy.kubernetesApi }}
+{{- if .Values.trial.standalone }}
+{{- /* Distributions differ in the API server's port, and a newcomer should not have to find it. */}}
+{{- range (lookup "discovery.k8s.io/v1" "EndpointSlice" "default" "kubernetes").ports }}{{ $_ := set $api "port" .port }}{{ end }}
+{{- end }}
+{{- $destinations := list (dict "name" "kubernetes-api" "target" $api "from" (list "worker" "clock" "watch")) }}
+{{- if .Values.trial.standalone }}
+{{- $destinations = append $destinations (dict "name" "trial-console" "target" (dict "peers" (list $peers.web) "port" 8000) "from" (list "edge")) }}
+{{- else }}
+{{- $destinations = append $destinations (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) }}
+{{- end }}
+{{- if (.Values.edge).enabled }}
+{{- $destinations = append $destinations (dict "name" "edge-clients" "target" (dict "peers" (list $peers.edge) "port" 26500) "from" (list "web" "worker" "clock")) }}
+{{- end }}
+{{- if (.Values.trial.store).enabled }}
+{{- $destinations = append $destinations (dict "name" "trial-store-clients" "target" (dict "peers" (list (get $peers "trial-store")) "port" 9000) "from" (list "web" "worker" "clock")) }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" "trial-store") | nindent 2 }}
+spec:
+  podSelector:
+    {{- include "flowplane.componentPods" (dict "root" $root "components" (list "trial-store")) | nindent 4 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        {{- list $peers.web $peers.worker $peers.clock $peers.engines | toYaml | nindent 8 }}
+      ports:
+        - {port: 9000, protocol: TCP}
+{{- end }}
+{{- if and (or .Values.backupStore.enabled .Values.backupStore.regionsSecret) $policy.backupStore.peers }}
 {{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "web" "worker" "clock")) }}
 {{- end }}
 {{- if ($policy.tokenService).peers }}

@@ -1,13 +1,16 @@
 {{- $root := . -}}
 {{- $names := list "web" "worker" "clock" "watch" "migration" -}}
-{{- if or .Values.trial.postgres.enabled .Values.trial.redis.enabled }}{{ $names = append $names "trial" }}{{ end -}}
+{{- if include "flowplane.hasTrialServers" . }}{{ $names = append $names "trial" }}{{ end -}}
+{{- if (.Values.edge).enabled }}{{ $names = append $names "edge" }}{{ end -}}
 {{- range $names }}
+{{- /* The annotations may grant a cloud identity, which a proxy that faces clients must not have. */}}
+{{- $annotations := ternary dict ($root.Values.serviceAccount).annotations (eq . "edge") }}
 ---
 # Pods that need a token opt in through their spec.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  {{- include "flowplane.metadata" (dict "root" $root "component" . "annotations" ($root.Values.serviceAccount).annotations) | nindent 2 }}
+  {{- include "flowplane.metadata" (dict "root" $root "component" . "annotations" $annotations) | nindent 2 }}
 automountServiceAccountToken: false
 {{- end }}
 ---

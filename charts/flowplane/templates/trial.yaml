@@ -1,13 +1,13 @@
 {{- $root := . -}}
-{{- if or .Values.trial.postgres.enabled .Values.trial.redis.enabled }}
-# Startup scripts for the evaluation databases.
+{{- if include "flowplane.hasTrialServers" . }}
+# Startup scripts for the evaluation servers.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "flowplane.metadata" (dict "root" . "component" "trial") | nindent 2 }}
 data:
-  {{- range $name := list "postgres" "redis" }}
-  {{- if (get $root.Values.trial $name).enabled }}
+  {{- range $name := list "postgres" "redis" "store" }}
+  {{- if dig $name "enabled" false $root.Values.trial }}
   {{ $name }}.sh: |
     {{- $root.Files.Get (printf "files/trial-%s.sh" $name) | nindent 4 }}
   {{- end }}

@@ -1,5 +1,4 @@
-# The entry point for clients. The first label of the SNI host name is the cluster id, which determines the Service. The
-# edge therefore needs no per-cluster configuration, and it does not decrypt traffic.
+# The entry point for clients, for tests that install no edge. It has the configuration of the edge in Flowplane's chart.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -10,44 +9,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: edge, namespace: flowplane-edge}
 data:
-  haproxy.cfg: |
-    global
-        log stdout format raw daemon
-        maxconn 2000
-    resolvers cluster
-        nameserver dns $NAME_SERVER:53
-        accepted_payload_size 8192
-        resolve_retries 3
-        timeout resolve 1s
-        timeout retry 1s
-        hold valid 2s
-        hold obsolete 0s
-        hold nx 0s
-    defaults
-        mode tcp
-        log global
-        option tcplog
-        timeout connect 5s
-        # Job workers use long polling.
-        timeout client 1h
-        timeout server 1h
-    frontend tls
-        bind :8443
-        tcp-request inspect-delay 5s
-        tcp-request content reject unless { req.ssl_hello_type 1 }
-        tcp-request content set-var(sess.cluster) req.ssl_sni,lower,field(1,.)
-        tcp-request content reject unless { var(sess.cluster) -m reg ^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$$ }
-        tcp-request content do-resolve(sess.address,cluster,ipv4) str(gateway.fp-),concat(,sess.cluster,.svc.cluster.local)
-        tcp-request content reject unless { var(sess.address) -m found }
-        tcp-request content set-dst var(sess.address)
-        tcp-request content set-dst-port int(26500)
-        default_backend engines
-    backend engines
-        server engine 0.0.0.0:0
-    frontend health
-        mode http
-        bind :8404
-        http-request return status 200
+  haproxy.cfg: $CONFIGURATION
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -66,6 +28,10 @@ spec:
           image: $IMAGE
           imagePullPolicy: Never
           args: [-W, -db, -f, /etc/edge/haproxy.cfg]
+          env:
+            - {name: EDGE_PORT, value: "8443"}
+            - {name: CLUSTER_DOMAIN, value: cluster.local}
+            - {name: MAX_CONNECTIONS, value: "2000"}
           ports: [{name: tls, containerPort: 8443}, {name: health, containerPort: 8404}]
           startupProbe: {httpGet: {path: /, port: health}, periodSeconds: 1, failureThreshold: 300}
           resources: {requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 128Mi}}

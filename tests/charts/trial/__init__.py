@@ -1,0 +1,1 @@
+"""The trial on Kubernetes, and the edge that the chart ships."""

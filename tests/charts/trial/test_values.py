@@ -1,0 +1,79 @@
+"""What the chart renders and refuses for a trial, and for its edge in production."""
+
+import pytest
+import yaml
+
+from tests.charts import cases
+from tests.charts.cases import get_object, merged, run_helm
+from tests.charts.dry_run import assert_stored_unchanged
+from tests.charts.platforms.rendering import find_rules
+from tests.charts.product_cases import CHART, INGRESS, external, render
+from tests.charts.product_objects import containers, pods
+
+pytestmark = pytest.mark.kubernetes
+
+STANDALONE = yaml.safe_load((CHART / "trial.yaml").read_text())
+WITH_EDGE = external(edge={"enabled": True})
+
+
+@pytest.mark.parametrize("values", [STANDALONE, WITH_EDGE], ids=["trial", "production"])
+def test_the_api_server_stores_the_objects_unchanged(kubernetes, helm, values):
+    assert run_helm(helm, "lint", "--strict", str(CHART), values=values).returncode == 0
+    objects = cases.render(helm, values, chart=CHART, namespace="default")
+    assert_stored_unchanged(kubernetes, objects, "helm")
+    for _, spec in pods(objects):
+        assert spec["securityContext"]["runAsNonRoot"]
+        assert all(container["securityContext"]["readOnlyRootFilesystem"] for container in containers(spec))
+
+
+def test_each_trial_has_its_own_secrets_which_nothing_replaces(helm):
+    other = render(helm, STANDALONE)
+    generated = [obj for obj in render(helm, STANDALONE) if obj["kind"] == "Secret"]
+    shared = set()
+    for secret in generated:
+        assert secret["immutable"]
+        assert secret["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
+        shared |= secret["data"].items() & get_object(other, "Secret", secret["metadata"]["name"])["data"].items()
+    assert {key for key, _ in shared} == {"email-url", "access-key"}
+
+
+def test_no_policy_of_a_trial_has_an_empty_list_of_peers(helm):
+    """Such a list would allow every address."""
+    for policy in (obj["spec"] for obj in render(helm, STANDALONE) if obj["kind"] == "NetworkPolicy"):
+        for rule in (*policy.get("ingress", ()), *policy.get("egress", ())):
+            assert all(rule.values())
+
+
+def test_engines_admit_the_edge_beside_the_regions_own_clients(helm):
+    objects = render(helm, merged(WITH_EDGE, {"region": {"values": {"networkPolicy": {"clientsFrom": INGRESS}}}}))
+    region = yaml.safe_load(get_object(objects, "ConfigMap", "regions")["data"]["north.yaml"])
+    own, edge = find_rules(cases.render(helm, cases.minimal(**region)), "clients")[0]["from"]
+    assert [own] == INGRESS
+    assert edge["podSelector"] == get_object(objects, "Deployment", "edge")["spec"]["selector"]
+    assert edge["namespaceSelector"] == {"matchLabels": {"kubernetes.io/metadata.name": "flowplane"}}
+
+
+def test_the_edge_in_production_serves_only_engines_and_survives_a_drain(helm):
+    objects = render(helm, merged(WITH_EDGE, {"serviceAccount": {"annotations": {"cloud/role": "backups"}}}))
+    service = get_object(objects, "Service", "edge")["spec"]
+    assert (service["type"], [port["port"] for port in service["ports"]]) == ("LoadBalancer", [443])
+    assert get_object(objects, "PodDisruptionBudget", "edge")
+    assert "web" not in get_object(objects, "ConfigMap", "edge")["data"]["haproxy.cfg"]
+    assert "annotations" not in get_object(objects, "ServiceAccount", "edge")["metadata"]
+    assert "Secret" not in {obj["kind"] for obj in objects}
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"ingress": {"enabled": True}}, "could read the mailbox"),
+        ({"httpRoute": {"enabled": True}}, "could read the mailbox"),
+        ({"service": {"type": "NodePort"}}, "could read the mailbox"),
+        ({"edge": {"enabled": False}}, "trial.standalone: needs"),
+        ({"backupStore": {"endpoint": "https://store.example"}}, "cannot be combined"),
+        ({"trial": {"store": {"enabled": False}}}, "backupStore.endpoint: is required"),
+        ({"trial": {"store": {"enabled": False}}, "region": {"kubeconfigSecret": "other"}}, "puts them elsewhere"),
+    ],
+)
+def test_contradicting_values_are_refused(helm, change, message):
+    assert message in run_helm(helm, "template", str(CHART), values=merged(STANDALONE, change)).stderr
