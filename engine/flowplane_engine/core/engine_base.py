@@ -13,6 +13,7 @@ from flowplane_engine.core.commands.deployments import Deployments
 from flowplane_engine.core.commands.due_items import DueItemFailed, DueItems
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import Modifier
+from flowplane_engine.core.commands.recovery import take_back_lost_settings
 from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.execution.execution import Execution
 from flowplane_engine.core.flow.command_limits import (
@@ -234,7 +235,11 @@ class EngineBase:
         """Add the next partition to the cluster. Only the first partition does this."""
         add_partition(self._tokens)
 
-    def confirm_delivery(self, receiver: int, number: int) -> None:
+    def confirm_delivery(self, receiver: int, number: int, receiver_format: int = 1) -> None:
         """Forget the requests that the receiver has on disk, up to this number."""
-        if number > self.state.outboxes[receiver].delivered:
+        outbox = self.state.outboxes[receiver]
+        was_salvaged = number > outbox.sent
+        if number > outbox.delivered:
             self._tokens.emit(RequestsDelivered(receiver, number))
+        if was_salvaged:
+            take_back_lost_settings(self._tokens, receiver, receiver_format)

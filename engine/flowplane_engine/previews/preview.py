@@ -7,7 +7,12 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.commands.deployments import identify_preview, is_camunda7, kind_of
+from flowplane_engine.core.commands.deployments import (
+    identify_preview,
+    is_camunda7,
+    kind_of,
+    warn_of_ignored_priorities,
+)
 from flowplane_engine.core.flow.bindings import list_called_ids, name_target, warn_of_missing
 from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected
@@ -93,6 +98,8 @@ class Previewer:
             self._files[name]["models"].append(self._place(state, model, self._contents[name], id(model) in changed))
             if isinstance(model, Process):
                 self.warn(name, warn_of_missing(state, model, self._tags))
+                if self.result["is_valid"] and id(model) not in changed:
+                    self.warn(name, warn_of_ignored_priorities(state, model))
             elif isinstance(model, DecisionFile):
                 self.warn(name, _warn_of_moves(state, model))
             self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))

@@ -4,6 +4,7 @@ import json
 from itertools import count, permutations
 
 import msgspec
+from flowplane_engine.core.commands.recovery import repeat_requests
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.partitioning import partition_of_message
 from flowplane_engine.core.state.state import State
@@ -51,6 +52,20 @@ class Partitions:
     def crash(self, partition):
         """Lose the open batch. A node that has loaded a snapshot takes over."""
         self.leaders[partition] = Engine.restore(self.followers[partition].engine.snapshot())
+
+    def salvage(self, partition, kept):
+        """Discard all records but these, and do what the relay then does."""
+        self.records[partition] = list(kept)
+        self.followers[partition] = Replay(None, partition, len(self.ids))
+        for record in kept:
+            self.followers[partition].apply(record)
+        self.crash(partition)
+        for other in set(self.ids) - {partition}:
+            state = self.leaders[other].state
+            self.do(partition, "confirm_delivery", other, state.received[partition], state.format)
+            delivered = state.outboxes[partition].delivered
+            if delivered > self.leaders[partition].state.received[other]:
+                self.do(partition, "recover", other, delivered, repeat_requests(state, partition))
 
     def carry(self, sender, receiver, commits=True):
         """Carry all requests on the sender's disk, including those that have arrived before."""

@@ -84,6 +84,24 @@ def test_all_partitions_have_them_also_an_added_one():
     assert [variables for _, variables in cluster.jobs("pay")] == [{"it": {"B": 2}}] * 4
 
 
+@pytest.mark.parametrize(
+    ("salvaged", "before", "expected"), [(1, b"1", 1), (1, None, None), (2, b"1", 2), (2, None, 2)]
+)
+def test_all_partitions_agree_after_a_salvage_has_discarded_a_change(salvaged, before, expected):
+    cluster = Partitions(reading("=camunda.vars.env.A"))
+    if before:
+        cluster.do(1, "change_cluster_variable", ClusterVariable("A", value=before))
+        cluster.settle()
+    kept = list(cluster.records[salvaged])
+    cluster.do(1, "change_cluster_variable", ClusterVariable("A", value=b"2"))
+    cluster.settle()
+    cluster.salvage(salvaged, kept)
+    cluster.settle()
+    for partition in cluster.ids:
+        cluster.start(partition)
+    assert [variables for _, variables in cluster.jobs("pay")] == [{"it": expected}] * 3
+
+
 def test_they_wait_for_the_last_node_of_an_upgrade():
     with pytest.raises(CommandRejected, match=r"need release 1\.8\.0"):
         Engine().change_cluster_variable(ClusterVariable("A", value=b"1"), "", 5)

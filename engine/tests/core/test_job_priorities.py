@@ -7,6 +7,7 @@ from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.records.events import ProcessDeployed
 from msgspec.structs import replace
 from tests.core.paging import Stores
+from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
 from tests.core.test_paging import Twins
 from tests.languages.bpmn import build as b
@@ -14,6 +15,14 @@ from tests.languages.bpmn import build as b
 
 def model_with(priority):
     return b.process(b.start(), b.service_task("pay", extensions=b.job_priority(priority)))
+
+
+def open_earlier_version(priority):
+    """Return an engine with a version as release 1.7.0 has stored it."""
+    (deployed,) = (it for it in Scenario(model_with("")).log if isinstance(it, ProcessDeployed))
+    engine = Engine()
+    engine.apply_all([replace(deployed, xml=model_with(priority))])
+    return engine
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -72,11 +81,33 @@ def test_a_result_that_is_no_priority_is_an_incident(value):
 def test_a_wrong_priority_is_refused_but_ignored_in_a_version_that_an_earlier_release_has_stored(text):
     with pytest.raises(CommandRejected, match="job priority"):
         Scenario(model_with(text))
-    (deployed,) = (it for it in Scenario(model_with("1")).log if isinstance(it, ProcessDeployed))
-    engine = Engine()
-    engine.apply_all([replace(deployed, xml=model_with(text))])
+    engine = open_earlier_version(text)
     engine.create_instance("process")
     assert engine.activate_jobs("pay", 1, 1000)[0].priority == 0
+
+
+@pytest.mark.parametrize("text", ["5", "=rank"])
+def test_a_version_of_an_earlier_release_ignores_its_priority_until_the_file_changes(text):
+    engine = Engine.restore(open_earlier_version(text).snapshot())
+    (same,) = engine.deploy([("model.bpmn", model_with(text))], 5)
+    assert not same.is_new
+    assert "ignores its job priorities" in same.warnings[0].message
+    engine.create_instance("process")
+    assert engine.activate_jobs("pay", 1, 1000)[0].priority == 0
+    assert engine.deploy([("model.bpmn", model_with(text) + b"\n")])[0].warnings == []
+    engine.create_instance("process", b'{"rank": 5}')
+    assert engine.activate_jobs("pay", 1, 1000)[0].priority == 5
+
+
+def test_every_partition_follows_priorities_and_has_their_data_format():
+    cluster = Partitions(model_with("5"), spare=1)
+    cluster.do(1, "add_partition")
+    cluster.settle()
+    for partition in cluster.ids:
+        cluster.crash(partition)
+        cluster.start(partition)
+        assert cluster.do(partition, "activate_jobs", "pay", 1, 1000)[0].priority == 5
+        assert cluster.leaders[partition].state.format == 6
 
 
 def test_a_priority_waits_for_the_last_node_of_an_upgrade():

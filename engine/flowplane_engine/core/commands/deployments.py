@@ -34,6 +34,7 @@ from flowplane_engine.languages.bpmn.graph import Element, EventType, Process, R
 from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.problems import MAX_REPORT_CHARACTERS, shorten
 from flowplane_engine.languages.bpmn.reader import ModelError
+from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
 from flowplane_engine.languages.dmn.model import DecisionFile
 from flowplane_engine.languages.dmn.reader import prepare_file
 from flowplane_engine.languages.feel import Context, EvaluationError
@@ -43,7 +44,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.records.requests import AddResource
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
-    from flowplane_engine.languages.bpmn.warnings import ModelWarning
     from flowplane_engine.languages.dmn.model import Decision
 
 
@@ -147,6 +147,7 @@ class Deployments:
         else:
             of_forms = []
         warnings = drop_provided(model.warnings, self._state.cluster_variables.platform)
+        warnings += warn_of_ignored_priorities(self._state, model)
         return Deployed(latest, name, [*of_forms, *warnings], is_new=latest.key > last_key)
 
     def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
@@ -292,6 +293,7 @@ class Deployments:
             process.start_messages,
             process.bound,
             is_camunda7=process.is_camunda7,
+            has_job_priorities=process.has_job_priorities,
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -306,7 +308,7 @@ class Deployments:
 
     def _add(self, process: AddProcess) -> None:
         if not self._state.catalogue.has_had(process.key):
-            if process.is_camunda7:
+            if process.is_camunda7 or process.has_job_priorities:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
             self._tokens.emit(ProcessDeployed(*astuple(process)))
 
@@ -346,6 +348,17 @@ def kind_of(model: Model | AddForm) -> ResourceKind:
 def is_camunda7(model: Model | AddForm) -> bool:
     """Return whether a model is read as Camunda 7. Forms are the same in both dialects."""
     return isinstance(model, Process | DecisionFile) and model.is_camunda7
+
+
+def warn_of_ignored_priorities(state: State, model: Model) -> list[ModelWarning]:
+    """Warn if a model that gets no new version has job priorities, which its deployed version ignores."""
+    if not isinstance(model, Process) or not model.has_job_priorities or state.latest[model.id].has_job_priorities:
+        return []
+    message = (
+        f"The process {model.id!r} ignores its job priorities, because an engine before 1.8.0 deployed this version. "
+        "Change the file to get a new version that follows them."
+    )
+    return [ModelWarning(model.id, WarningCode.IGNORED_SETTING, message)]
 
 
 def identify_preview(state: State, models: Sequence[Model]) -> str:

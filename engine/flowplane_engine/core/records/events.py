@@ -55,6 +55,7 @@ class ProcessDeployed(Event, tag=1):
 
     `start_messages` has the names of the messages that start it, each with its start event. A name may come from an
     expression, which must not be evaluated again when the log is read. For `bound`, see `core.flow.bindings`.
+    Releases before 1.8.0 ignored job priorities, so their versions lack `has_job_priorities` whatever the file says.
     """
 
     key: int
@@ -66,6 +67,7 @@ class ProcessDeployed(Event, tag=1):
     start_messages: dict[str, int] = {}
     bound: dict[str, int] = {}
     is_camunda7: bool = False
+    has_job_priorities: bool = False
 
 
 class InstanceStarted(Event, tag=2):

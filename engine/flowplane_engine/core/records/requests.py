@@ -26,6 +26,7 @@ class AddProcess(_Request, tag=1):
     start_messages: dict[str, int]
     bound: dict[str, int] = {}
     is_camunda7: bool = False
+    has_job_priorities: bool = False
 
 
 class Subscribe(_Request, tag=2):

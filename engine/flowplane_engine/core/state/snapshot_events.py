@@ -30,6 +30,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
             process.element_ids,
             process.start_messages,
             is_camunda7=process.is_camunda7,
+            has_job_priorities=process.has_job_priorities,
         )
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):

@@ -92,7 +92,13 @@ class ProcessVersions(Mapping[int, Process]):
             gc.collect()
         self._compiled_bytes += len(row.xml)
         process = restore_process(
-            row.xml, row.process_id, row.element_ids, row.key, row.version, is_camunda7=row.is_camunda7
+            row.xml,
+            row.process_id,
+            row.element_ids,
+            row.key,
+            row.version,
+            is_camunda7=row.is_camunda7,
+            has_job_priorities=row.has_job_priorities,
         )
         process.resource_name = row.resource_name
         process.start_messages = row.start_messages

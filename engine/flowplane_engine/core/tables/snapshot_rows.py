@@ -52,6 +52,7 @@ class ProcessRow(_Row):
     start_messages: dict[str, int] = {}
     bound: dict[str, int] = {}
     is_camunda7: bool = False
+    has_job_priorities: bool = False
 
 
 class InstanceRow(_Row):

@@ -82,7 +82,14 @@ def find_warnings(xml: bytes, process_id: str, is_camunda7: bool = False) -> lis
 
 
 def restore_process(
-    xml: bytes, process_id: str, element_ids: Sequence[str], key: int, version: int, *, is_camunda7: bool = False
+    xml: bytes,
+    process_id: str,
+    element_ids: Sequence[str],
+    key: int,
+    version: int,
+    *,
+    is_camunda7: bool = False,
+    has_job_priorities: bool = False,
 ) -> Process:
     """Return a process that was deployed before. `element_ids` gives each element the index that the log knows.
 
@@ -90,6 +97,7 @@ def restore_process(
         LookupError: The file has no such process.
     """
     source = Source(document.parse_xml(xml), is_new=False, is_camunda7=is_camunda7)
+    source.reads_job_priorities = has_job_priorities
     for process_xml in source.processes:
         if document.attribute(process_xml, "id") == process_id:
             process = Process(process_id, key, version, xml, element_ids=list(element_ids))

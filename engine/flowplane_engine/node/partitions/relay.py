@@ -83,9 +83,10 @@ def _carry(source: Replica, target: Replica) -> None:
     with suppress(Overloaded, CommandFailed):
         if arrived > engine.state.outboxes[source.id].delivered:
             partition.check_capacity()
-            partition.execute(engine.confirm_delivery, source.id, arrived)
-            # That only frees memory, so it waits for the next batch, unless a backlog's next portion follows from it.
-            if engine.state.backlogs:
+            was_salvaged = arrived > engine.state.outboxes[source.id].sent
+            partition.execute(engine.confirm_delivery, source.id, arrived, source.state.format)
+            # That only frees memory, so it waits for the next batch, unless further requests follow from it.
+            if engine.state.backlogs or was_salvaged:
                 partition.request_commit()
         if sent > received:
             partition.check_capacity()

@@ -5,11 +5,9 @@ from itertools import permutations
 from random import Random
 
 import pytest
-from flowplane_engine.core.commands.recovery import repeat_requests
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.requests import NO_JOBS, JobAmount
-from flowplane_engine.storage.replay import Replay
 from tests.core.paging import Stores
 from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
@@ -182,16 +180,32 @@ def test_the_shares_add_up_again_after_a_partition_has_lost_records(salvaged):
     kept = list(cluster.records[salvaged])
     cluster.fill(20, 3)
     cluster.agree()
-    cluster.followers[salvaged] = Replay(None, salvaged, 3)
-    for record in kept:
-        cluster.followers[salvaged].apply(record)
-    cluster.crash(salvaged)
-    for other in set(cluster.ids) - {salvaged}:
-        state = cluster.leaders[other].state
-        cluster.do(salvaged, "confirm_delivery", other, state.received[salvaged])
-        cluster.do(salvaged, "recover", other, state.outboxes[salvaged].delivered, repeat_requests(state, salvaged))
+    cluster.salvage(salvaged, kept)
     cluster.fill(20, 1, 2)
     assert len(cluster.take_all()) == 6
+
+
+@pytest.mark.parametrize("salvaged", [1, 2])
+@pytest.mark.parametrize(("before", "after"), list(permutations([0, 2, 7], 2)))
+def test_the_limit_that_people_see_holds_after_a_salvage_has_discarded_its_change(salvaged, before, after):
+    cluster = Workers(JobAmount(1))
+    cluster.set_limit(JobAmount(before))
+    kept = list(cluster.records[salvaged])
+    cluster.set_limit(JobAmount(after))
+    cluster.salvage(salvaged, kept)
+    cluster.fill(5, 2, 3)
+    shown = before if salvaged == 1 else after
+    assert len(cluster.take_all() + cluster.take_all()) == (shown or 10)
+
+
+def test_a_worker_that_chooses_its_jobs_stays_within_the_limit():
+    scenario = Scenario(MODEL)
+    scenario.do(scenario.engine.set_job_limit, "pay", JobAmount(1))
+    scenario.start()
+    scenario.start()
+    first, second = scenario.all_jobs()
+    assert scenario.do(scenario.engine.activate_jobs, "pay", 1, HOUR_MS, "worker", [second.key]) == [second]
+    assert scenario.do(scenario.engine.activate_jobs, "pay", 1, HOUR_MS, "worker", [first.key]) == []
 
 
 def test_every_end_of_an_activation_frees_its_place_also_on_disk(tmp_path):

@@ -75,7 +75,8 @@ def read_task_definition(source: Source, xml: XmlElement) -> Job:
     if not job_type:
         source.problems.add(xml, "has no job type")
     job = _read_job(source, xml, source.read_value(xml, "a job type", job_type))
-    job.priority = _read_priority(source, xml)
+    if source.reads_job_priorities:
+        job.priority = _read_priority(source, xml)
     return job
 
 
@@ -86,9 +87,6 @@ def _read_priority(source: Source, xml: XmlElement) -> Expression | None:
         if definition is None or not (text := document.attribute(definition, "priority")):
             continue
         is_number = re.fullmatch("[+-]?[0-9]{1,10}", text) and int(text) in JOB_PRIORITIES
-        if not source.is_new and not is_number and (text[0] != "=" or Expression(text).error):
-            # Releases before 1.8.0 have deployed any text here, and ignored it.
-            return None
         if not is_number and text[0] != "=":
             source.problems.add(owner, f"has the job priority {text[:100]!r}, which is not a 32-bit whole number")
         return source.read_value(owner, "a job priority", text)

@@ -29,6 +29,8 @@ class Source:
         """Accept the file's root element. A file that is not new already passed the limits when it was deployed."""
         self.is_camunda7 = is_camunda7
         self.is_new = is_new
+        # A version that a release before 1.8.0 has deployed keeps ignoring `zeebe:jobPriorityDefinition`.
+        self.reads_job_priorities = is_new
         product = document.find_other_product(root)
         hint = f"The file was made for {product}, whose settings are not read: change it to Camunda 8 in a modeller."
         self.problems = Problems(hint if product and not is_camunda7 else "", is_report=is_camunda7)
