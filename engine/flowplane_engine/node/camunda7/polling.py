@@ -125,6 +125,8 @@ class Poll:
         """Return the sources of one topic with only the tasks that the view finds."""
         paused = sorted(self._node.replicas[FIRST_PARTITION].state.paused)
         query = query | {"notPaused": paused, "maxResults": self._limit + _SPARE_CANDIDATES}
+        # Otherwise, a partition that has used up its share of a job limit could fill the list.
+        query["partitionIn"] = [source.partition for source in sources]
         candidates = await self._cluster.read_view(f"POST {CANDIDATES_PATH}", body=query)
         narrowed = []
         for source in sources:

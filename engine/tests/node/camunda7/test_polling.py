@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import httpx
 import pytest
+from flowplane_engine.core.partitioning import partition_of_key
 from tests.node.camunda7.client import EACH_TYPE, Api, external, model, values
 from tests.node.process import PAGING_ALL, NodeProcess
 
@@ -83,6 +84,18 @@ def test_a_job_limit_holds_for_every_way_to_lock(ours, node, name):
         assert ours.report(other, "lock", workerId="w", lockDuration=1000) == 400
     ours.report(task, "complete")
     assert len(ours.fetch(name, businessKey="k", wait_ms=90_000)) == 1
+
+
+def test_a_poll_with_a_filter_uses_the_whole_limit_although_one_partition_has_all_older_tasks(ours, node, name):
+    loop = "<multiInstanceLoopCharacteristics><loopCardinality>110</loopCardinality></multiInstanceLoopCharacteristics>"
+    ours.deploy(model(name, external(name)).replace(b"</serviceTask>", f"{loop}</serviceTask>".encode()))
+    partitions = set()
+    while len(partitions) < 2:
+        partitions.add(partition_of_key(int(ours.start(name, "k"))))
+    ours.post(f"http://127.0.0.1:{node.port}/view/v1/job-limits", type=name, concurrent_jobs=2)
+
+    for _ in range(2):
+        assert ours.fetch(name, businessKey="k", limit=1, wait_ms=60_000)
 
 
 @pytest.mark.faults

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
@@ -107,6 +108,7 @@ _CANDIDATES: Final = replace(
         **_TASKS.filters,
         **filter_by(pick(_TASK, "businessKey", "processDefinitionVersionTag")),
         "anyProcessVariable": _has_any_variable,
+        "partitionIn": among(column(f"(w.key >> {PARTITION_SHIFT})", NUMBER)),
         "notPaused": inside(_OUTSIDE_OF, among(column("+r.process_id"))),
     },
 )
