@@ -40,7 +40,8 @@ SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = tas
         ON (v.instance, v.scope, v.name) = (t.instance, t.instance, json_extract(chosen.value, '$[0]'))
         WHERE chosen.key = s.process_id),
     (SELECT id FROM business_ids WHERE instance = t.instance)
-), ?) OR contains_text(s.name, ?) OR contains_text(t.assignee, ?)))"""
+), ?) OR contains_text(coalesce((SELECT name FROM task_names WHERE key = t.key), s.name), ?)
+    OR contains_text(t.assignee, ?)))"""
 
 Columns: TypeAlias = Annotated[list[Annotated[str, msgspec.Meta(max_length=200)]], msgspec.Meta(max_length=5)]
 

@@ -23,6 +23,7 @@ def test_types_and_computed_names_are_stored_and_go_with_their_instance(is_follo
     assert execute("SELECT name, type FROM variable_types").fetchall() == [("n", "Long")]
     assert scenario.ask("processes/process")["warnings"] == []
     assert execute("SELECT name FROM task_names").fetchall() == [("Order 1",)]
+    assert [it["name"] for it in scenario.ask("tasks", search="order 1")["items"]] == ["Order 1"]
     execute("DELETE FROM instances")
     assert not execute("SELECT name FROM variable_types UNION SELECT name FROM task_names").fetchall()
 
