@@ -12,7 +12,7 @@ from flowplane_engine.view.queries.processes import read_processes
 from flowplane_engine.view.queries.request import ViewRequest
 
 if TYPE_CHECKING:
-    pass
+    from flowplane_engine.view.stalls.stall import Stall
 
 # The number of steps in each range, and the minutes of a step. The history keeps 25 hours of activity.
 _STEPS: Final = {"1h": (60, 1), "6h": (72, 5), "24h": (72, 20)}
@@ -25,13 +25,26 @@ route = Router[ViewRequest]()
 
 
 @route("GET", "stalls")
-def list_stalls(request: ViewRequest) -> schemas.Stalls:
-    """List what is stuck."""
-    return _read_stalls(request, None)
+def list_stalls(request: ViewRequest, query: parameters.StallQuery) -> schemas.Stalls:
+    """List what is stuck.
+
+    The filters do not change `stuck_count`.
+    """
+    stalls = [it for it in request.view.find_stalls(request.now) if _matches(it, query)]
+    return _describe_stalls(request, stalls, None)
 
 
-def _read_stalls(request: ViewRequest, limit: int | None) -> schemas.Stalls:
-    stalls = request.view.find_stalls(request.now)
+def _matches(stall: Stall, query: parameters.StallQuery) -> bool:
+    shown = stall.describe()
+    text = " ".join(filter(None, (stall.summary, stall.explanation, shown["element_name"], shown["process_name"])))
+    return (
+        query.process in ("", shown["process_id"], *stall.caller_process_ids)
+        and query.reason in (None, stall.reason)
+        and query.search.strip().casefold() in text.casefold()
+    )
+
+
+def _describe_stalls(request: ViewRequest, stalls: list[Stall], limit: int | None) -> schemas.Stalls:
     return {
         "items": [stall.describe() for stall in stalls[:limit]],
         "total": len(stalls),
@@ -43,7 +56,7 @@ def _read_stalls(request: ViewRequest, limit: int | None) -> schemas.Stalls:
 def get_overview(request: ViewRequest, query: parameters.OverviewQuery) -> schemas.Overview:
     """Read a cluster's figures and its first stalls."""
     database = request.database
-    stalls = _read_stalls(request, _FIRST_STALLS)
+    stalls = _describe_stalls(request, request.view.find_stalls(request.now), _FIRST_STALLS)
     processes, process_count = read_processes(request, _FIRST_PROCESSES)
     (open_count,) = database.execute("SELECT count(*) FROM instances WHERE state = 'active'").fetchone()
     (incident_count,) = database.execute("SELECT count(*) FROM incidents WHERE ended_at IS NULL").fetchone()

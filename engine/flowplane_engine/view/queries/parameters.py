@@ -6,6 +6,7 @@ from typing import Annotated, Literal, TypeAlias
 import msgspec
 
 from flowplane_engine.protocol.types import ANY_OF, Before, From, Input, Key, PageQuery, about
+from flowplane_engine.view.stalls.stall import Reason
 
 InstanceState: TypeAlias = Literal["active", "incident", "stuck", "ended", "completed", "canceled", "unknown"]
 _Duration: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=10**13)]
@@ -16,6 +17,18 @@ class OverviewQuery(Input, kw_only=True):
     """How far back the figures reach."""
 
     range: Annotated[Literal["1h", "6h", "24h"], about("`1h` by default.", since="1.7.0")] = "1h"
+
+
+class StallQuery(Input, kw_only=True):
+    """Which stalls are wanted."""
+
+    process: Annotated[str, about("A process id. The stalls of what it calls match too.", since="1.8.0")] = ""
+    reason: Annotated[Reason, about("Why something is stuck.", since="1.8.0")] | None = None
+    search: Annotated[
+        str,
+        msgspec.Meta(max_length=256),
+        about("A part of the summary, the explanation, or the step's or process's name, in any case.", since="1.8.0"),
+    ] = ""
 
 
 class ProcessQuery(Input, kw_only=True):
