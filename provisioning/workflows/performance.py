@@ -67,12 +67,15 @@ def download_performance(
     if table == "split":
         actor.require(Permission.VARIABLES_READ)
     answer = query(actor, cluster, f"processes/{quote(process_id, safe='')}/performance", wanted)
-    # Unlike the page, a file cannot say that it is incomplete.
+    # A file stays incomplete, while the page has all figures a minute later.
     if answer["is_summing"] or answer["view"]["state"] == "rebuilding":
         raise Conflict("The cluster is still adding instances to these figures. Try again in a minute.")
     audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
     columns = {"Version": "version", **TABLES[table]}
-    rows = ([_format(cluster, row, member) for member in columns.values()] for row in _list_rows(answer, table))
+    # Without this column, a period of which the cluster knows nothing would read as one in which nothing happened.
+    columns["May lack instances before (UTC)"] = "complete_since_at"
+    figures = (row | {"complete_since_at": answer["complete_since_at"]} for row in _list_rows(answer, table))
+    rows = ([_format(cluster, row, member) for member in columns.values()] for row in figures)
     return csv_response(f"performance-{table}", list(columns), rows)
 
 

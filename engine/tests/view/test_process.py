@@ -77,11 +77,13 @@ def test_a_damaged_file_and_a_request_rebuild_it_from_snapshot_and_log(node, cli
 
     wait_until(lambda: not node.status()["unviewed_records"])
     keys += truncate_log(node, client)
-    client.ask("overview")
+    performance = f"processes/{client.ask('processes')['items'][0]['process_id']}/performance"
+    started_count = client.ask(performance)["summary"]["started_count"]
     assert client.request("POST", "rebuild").json()["view"]["state"] == "rebuilding"
     instances = client.ask("instances", order="asc")["items"]
     assert [it["key"] for it in instances] == keys
     assert (instances[0]["is_partial"], instances[-1]["is_partial"]) == (True, False)
+    assert client.ask(performance)["summary"]["started_count"] == started_count > 0
 
 
 def test_a_view_of_another_log_is_not_continued(node, client, tmp_path):

@@ -69,6 +69,7 @@ def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, 
         for query, column, expected in (
             ("split", "Value", [f"'{HOSTILE}", "SE"]),
             ("versions", "Within target", ["2", "1", "1"]),
+            ("versions", "May lack instances before (UTC)", ["", "", ""]),
             ("slowest", "Instance", keys),
             ("steps&version=2&compare=1", "Version", list("222111")),
         ):

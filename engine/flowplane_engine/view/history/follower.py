@@ -70,6 +70,7 @@ class Follower:
         rebuilt_at: when a person last asked this process for a rebuild.
         needs_copy: it lacks records that the logs no longer have.
         others: each follows a further log as far as a report says, and returns whether it has got there.
+        before_rebuild: has the last look at the rows that a person's rebuild deletes.
     """
 
     def __init__(self, database: sqlite3.Connection, progress: Progress, *, was_damaged: bool = False) -> None:
@@ -81,6 +82,8 @@ class Follower:
         self.rebuilt_at = 0
         self.needs_copy = self._is_rebuild_wanted = False
         self.others: list[Callable[[Progress], Awaitable[bool]]] = []
+        self.before_rebuild: Callable[[], None] = lambda: None
+        self._is_other_log = False
         self._connecting = asyncio.Lock()
         self._reported_at = time.monotonic()
         self._database = database
@@ -207,6 +210,7 @@ class Follower:
             pass
         except OtherLog:
             logger.warning("view_rebuilt reason=other_log")
+            self._is_other_log = True
             self._count_losses(LossCause.DAMAGE).add(LossKind.RECORDS, sum(self.positions.values()))
             self._cause_if_empty = None
             self._begin_again()
@@ -223,7 +227,10 @@ class Follower:
         self._verified: set[int] = set()
 
     def _clear(self) -> None:
-        clear_tables(self._database)
+        if not self._is_other_log:
+            self.before_rebuild()
+        clear_tables(self._database, keeps_sums=not self._is_other_log)
+        self._is_other_log = False
         self._should_clear = False
         self.as_of = 0
         self._skips_to.clear()

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.view.history.definitions import Role
 from flowplane_engine.view.history.sums.periods import FINEST_MS, find_stored_slot
 from flowplane_engine.view.history.sums.store import Sums, add_sums, read_log_time
@@ -31,9 +32,12 @@ IS_SHOWN_STEP: Final = """role NOT IN ('process', 'hidden') AND NOT (role = 'con
         AND item.id > s.id AND item.definition = s.definition))"""
 _NEXT: Final = "SELECT max(instance), count(*) FROM (SELECT instance FROM unsummed ORDER BY 1 LIMIT ?)"
 _QUEUED: Final = "FROM unsummed CROSS JOIN instances ON key = instance WHERE instance <= ?"
+_SUMMED_UNTIL: Final = f"coalesce((SELECT time FROM summed_logs WHERE id = key >> {PARTITION_SHIFT}), -1)"
+_END_REPLAYS: Final = """
+DELETE FROM summed_logs WHERE position <= (SELECT position FROM partitions WHERE id = summed_logs.id)"""
 _STARTS: Final = f"""
 SELECT definition, started_at / {FINEST_MS} * {FINEST_MS}, count(*)
-{_QUEUED} AND lacks_start AND {{is_timed}} GROUP BY 1, 2"""
+{_QUEUED} AND lacks_start AND started_at > {{summed_until}} AND {{is_timed}} GROUP BY 1, 2"""
 _ENDS: Final = f"""
 SELECT definition, ended_at / {FINEST_MS} * {FINEST_MS}, state = 'completed', json_group_array(key),
     json_group_array(iif({{is_timed}}, max(ended_at - started_at, 0), NULL))
@@ -59,6 +63,8 @@ def sum_next(database: sqlite3.Connection) -> bool:
         with transaction(database):
             _Summing(database).add_queued(last_key)
             database.execute("DELETE FROM unsummed WHERE instance <= ?", (last_key,))
+            if count < _AT_ONCE:
+                database.execute(_END_REPLAYS)
     return bool(count == _AT_ONCE)
 
 
@@ -85,9 +91,15 @@ class _Summing:
         database = self._database
         totals: defaultdict[tuple[int, int], Sums] = defaultdict(Sums)
         completed: defaultdict[tuple[int, int], _Durations] = defaultdict(dict)
-        for definition, time, count in database.execute(_STARTS.format(is_timed=self._is_timed), (last_key,)):
+        summed_until = "-1"
+        if database.execute("SELECT 1 FROM summed_logs").fetchone():
+            summed_until = _SUMMED_UNTIL
+            self._add_replayed(last_key)
+        starts = _STARTS.format(is_timed=self._is_timed, summed_until=summed_until)
+        for definition, time, count in database.execute(starts, (last_key,)):
             totals[definition, find_stored_slot(time, self._now)].started += count
-        for definition, time, is_completed, durations in self._read_ends(_QUEUED, last_key):
+        ends = self._read_ends(f"{_QUEUED} AND ended_at > {summed_until}", last_key)
+        for definition, time, is_completed, durations in ends:
             place = definition, find_stored_slot(time, self._now)
             if is_completed:
                 completed[place].update(durations)
@@ -108,6 +120,14 @@ class _Summing:
             completed[definition, find_stored_slot(time, self._now)].update(durations)
         for (definition, slot), durations in completed.items():
             splits.add_instances(self._database, definition, slot, durations)
+
+    def _add_replayed(self, last_key: int) -> None:
+        """The sums have these instances from before a rebuild, but the slowest ones and the splits have begun again."""
+        rows = f"{_QUEUED} AND ended_at <= {_SUMMED_UNTIL}"
+        for definition, time, is_completed, durations in self._read_ends(rows, last_key):
+            if is_completed:
+                self._keep_slowest(definition, time, durations)
+                splits.add_instances(self._database, definition, find_stored_slot(time, self._now), durations)
 
     def _read_ends(self, rows: str, value: object) -> Iterable[tuple[int, int, bool, _Durations]]:
         query = _ENDS.format(is_timed=self._is_timed, rows=rows)

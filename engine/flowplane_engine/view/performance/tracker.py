@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from flowplane_engine.view.settings.store import SettingsStore
 
 DEFAULT_WARNING_PERCENT = 80
+# The view answers nobody meanwhile. Only an upgrade leaves a longer queue.
+_TRANSACTIONS_BEFORE_REBUILD = 20
 _STARTED_BETWEEN = "process_id = ? AND state = 'active' AND started_at >= ? AND started_at < ?"
 _INSTANCES = "(SELECT key, key AS instance, process_id, state, started_at FROM instances)"
 _ADVICE = "Look at the process’s performance to see at which step its instances wait."
@@ -47,6 +50,7 @@ class PerformanceTracker:
         self._database = database
         self._follower = follower
         self._store = store
+        follower.before_rebuild = self._sum_latest
         self.reload()
 
     def reload(self) -> None:
@@ -60,6 +64,9 @@ class PerformanceTracker:
             if not (follow_choices(database, self._list_variables()) or sum_next(database) or split_earlier(database)):
                 return
             yield
+
+    def _sum_latest(self) -> None:
+        list(islice(self.catch_up(), _TRANSACTIONS_BEFORE_REBUILD))
 
     def _list_variables(self) -> dict[str, str]:
         variables = {it.id: it.split_variable for it in self.entries.values()}

@@ -2,11 +2,17 @@
 
 import asyncio
 import json
+from contextlib import closing
+from unittest.mock import Mock
 
+import msgspec
 import pytest
+from flowplane_engine.protocol.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.protocol.messages import ViewSettings
+from flowplane_engine.storage.versions import RESTORED_HISTORY
 from flowplane_engine.view.alerts.evaluator import Evaluator
 from flowplane_engine.view.disk_use import delete_expired
+from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.sums.periods import PERIODS
 from flowplane_engine.view.history.sums.store import compact_sums
 from flowplane_engine.view.history.tables.migrations import migrate
@@ -14,6 +20,7 @@ from flowplane_engine.view.performance import routes, splits, summing
 from flowplane_engine.view.performance.reading import read_versions
 from flowplane_engine.view.performance.report import Report
 from flowplane_engine.view.performance.tracker import ProcessSettings
+from flowplane_engine.view.restored_history import open_history
 from tests.languages.bpmn.build import catch, end, loop, process, service_task, start, subprocess, timer, user_task
 from tests.view.scenario import ViewScenario
 
@@ -182,6 +189,68 @@ def test_an_upgrade_fills_the_sums_from_the_history(shop, monkeypatch):
     assert pick(answer["summary"], "started_count", "completed_count", "median_ms") == [2, 1, 10_000]
     assert pick(answer["steps"][0], "median_ms", "mean_working_ms") == [10_000, None]
     assert (answer["is_summing"], bool(answer["complete_since_at"])) == (False, True)
+
+
+def rebuild(shop):
+    shop.view.follower.rebuild()
+    shop.view.follower._clear()
+    shop.projection = Projection(shop.database)
+
+
+def test_a_rebuild_keeps_the_sums_and_counts_nothing_twice(shop, monkeypatch):
+    choose(shop, split_variable="land")
+    run(shop, 10, land="DE")
+    snapshot = memoryview(shop.engine.snapshot()), shop.position
+    store = Mock(wraps=shop.projection.store_batches)
+    monkeypatch.setattr(shop.projection, "store_batches", store)
+    shop.wait(1)
+    run(shop, 20, land="SE")
+    shop.start({"land": "SE"})
+    # The second rebuild comes before the first has caught up.
+    for records in (store.call_args_list[:2], store.call_args_list):
+        rebuild(shop)
+        list(shop.projection.restore(*snapshot))
+        for record in records:
+            shop.projection.store_batches(*record.args)
+    shop.wait(30)
+    shop.complete("pay")
+    answer = shop.ask(PATH)
+    assert pick(answer["summary"], "started_count", "completed_count", "mean_ms") == [3, 3, 20_000]
+    assert pick(answer["steps"][0], "completed_count", "mean_ms") == [3, 20_000]
+    assert [it["duration_ms"] for it in answer["slowest"]] == [30_000, 20_000]
+    assert read_split(shop) == {'"SE"': (2, 25_000), None: (1, 10_000)}
+    assert not shop.database.execute("SELECT 1 FROM summed_logs").fetchall()
+
+
+def test_a_restore_brings_back_the_sums_of_its_backup(shop, tmp_path):
+    run(shop, 10)
+    shop.wait(8 * DAY)
+    expire(shop)
+    run(shop, 30)
+    restored = tmp_path / RESTORED_HISTORY
+    restored.mkdir(parents=True)
+    shop.database.execute("VACUUM INTO ?", (str(restored / HISTORY_COPY),))
+    plan = PartitionPlan("snapshot", snapshot_position=0, logs=[], end=shop.position, continues_at=shop.position)
+    (restored / REPLAY_PLAN).write_bytes(msgspec.json.encode(ReplayPlan({1: plan}, None)))
+    run(shop, 500)
+    shop.ask(PATH)
+    current = tmp_path / ORIGINALS[HISTORY_COPY]
+    current.parent.mkdir(exist_ok=True)
+    shop.database.execute("VACUUM INTO ?", (str(current),))
+    settings = ViewSettings(str(tmp_path), origin="restored")
+    with closing(asyncio.run(open_history(settings, shop.view.follower.progress))) as database:
+        database.backup(shop.database)
+    assert pick(shop.ask(PATH, period="30d")["summary"], "completed_count", "mean_ms") == [2, 20_000]
+
+
+def test_problems_are_filtered_by_process_reason_and_text(shop):
+    choose(shop, target_ms=1000)
+    shop.start()
+    shop.wait(2)
+    assert shop.ask("stalls", process="process", reason="target_time", search=" MISSED")["total"] == 1
+    for other in ({"process": "other"}, {"reason": "incident"}, {"search": "declined"}):
+        assert shop.ask("stalls", **other)["items"] == []
+    assert shop.request("stalls", reason="typo").status == 400
 
 
 def test_an_instance_that_started_in_a_gap_has_no_duration(shop):

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.support.key_paths import find_key, split_path
+from flowplane_engine.view.history.tables import sum_tables
 from flowplane_engine.view.history.tables.migrations import ADDED_TABLES, migrate
 from flowplane_engine.view.history.tables.values import compact_json
 
@@ -167,9 +168,14 @@ def transaction(database: sqlite3.Connection) -> Iterator[None]:
         yield
 
 
-def clear_tables(database: sqlite3.Connection) -> None:
-    """Forget everything that came from the log, and give the space back."""
+def clear_tables(database: sqlite3.Connection, *, keeps_sums: bool = False) -> None:
+    """Forget everything that came from the log, and give the space back. Keep the sums only for the same log."""
     with transaction(database):
+        kept_tables: tuple[str, ...] = ()
+        if keeps_sums:
+            kept_tables = sum_tables.LASTING_TABLES
+            for statement in sum_tables.BEFORE_REBUILD:
+                database.execute(statement)
         database.execute(f"PRAGMA user_version = {count_rebuilds(database) + 1}")
         for name, columns in _TABLES.items():
             database.execute(f"DROP TABLE IF EXISTS {name}")
@@ -178,7 +184,7 @@ def clear_tables(database: sqlite3.Connection) -> None:
             database.execute(f"CREATE INDEX {name} ON {columns}")
         for name in (*TRACE_TABLES, "tree_sizes"):
             database.execute(f"DELETE FROM {name}")
-        migrate(database)
+        migrate(database, kept_tables)
     shrink_file(database)
 
 

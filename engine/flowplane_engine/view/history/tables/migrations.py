@@ -161,7 +161,7 @@ ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values()
 _MARK: Final = "partitions_are_migrated"
 
 
-def migrate(database: sqlite3.Connection) -> None:
+def migrate(database: sqlite3.Connection, kept_tables: tuple[str, ...] = ()) -> None:
     """Apply the migrations that the file lacks, within the caller's transaction."""
     if not database.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (_MARK,)).fetchone():
         database.execute("DROP TABLE IF EXISTS migrations")
@@ -169,12 +169,14 @@ def migrate(database: sqlite3.Connection) -> None:
         database.execute(f"CREATE INDEX {_MARK} ON partitions (id) WHERE id < 0")
     applied = {number for (number,) in database.execute("SELECT number FROM migrations")}
     for number in sorted(MIGRATIONS.keys() - applied):
-        _apply(database, MIGRATIONS[number])
+        _apply(database, MIGRATIONS[number], kept_tables)
         database.execute("INSERT INTO migrations VALUES (?)", (number,))
 
 
-def _apply(database: sqlite3.Connection, migration: Migration) -> None:
+def _apply(database: sqlite3.Connection, migration: Migration, kept_tables: tuple[str, ...]) -> None:
     for name, columns in migration.tables.items():
+        if name in kept_tables:
+            continue
         database.execute(f"DROP TABLE IF EXISTS {name}")
         database.execute(f"CREATE TABLE {name} {columns}")
     present = {name for (name,) in database.execute("SELECT name FROM pragma_table_info('elements')")}

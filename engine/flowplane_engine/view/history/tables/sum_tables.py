@@ -12,6 +12,8 @@ TABLES: Final = {
         PRIMARY KEY (definition, kind, slot, name)) WITHOUT ROWID""",
     # Its one row has the time before which the sums may lack instances.
     "sum_horizon": "(since INT)",
+    # After a rebuild: up to which record the sums have each partition's log already.
+    "summed_logs": "(id INTEGER PRIMARY KEY, position INT, time INT)",
     # The slowest few of each slot. An index of all durations would cost a random write for every instance.
     "slow_instances": "(instance INTEGER PRIMARY KEY, definition INT, slot INT, duration INT)",
     # The last two columns say how far back the earlier instances have been split, and are null once all are.
@@ -19,6 +21,19 @@ TABLES: Final = {
     "split_values": "(id INTEGER PRIMARY KEY, process_id TEXT, value TEXT)",
     "split_members": "(instance INTEGER PRIMARY KEY, value_id INT)",
 }
+# No log reaches back a year, so these outlast a rebuild from the same log.
+LASTING_TABLES: Final = ("sums", "sum_horizon", "summed_logs")
+BEFORE_REBUILD: Final = (
+    # The values of a split go with their instances.
+    "DELETE FROM sums WHERE kind = 'split'",
+    # An earlier rebuild may not have caught up yet.
+    """REPLACE INTO summed_logs SELECT id, position, time FROM partitions p
+        WHERE NOT EXISTS (SELECT 1 FROM summed_logs s WHERE s.id = p.id AND s.position > p.position)""",
+    # The rebuild forgets the gaps and the queue, which both say what the sums lack.
+    """UPDATE sum_horizon SET since = max(since,
+        (SELECT coalesce(max(until), 0) FROM gaps WHERE kind = 'history'),
+        (SELECT coalesce(max(time), 0) FROM partitions WHERE EXISTS (SELECT 1 FROM unsummed)))""",
+)
 _OF_INSTANCES: Final = ("unsummed", "slow_instances", "split_members")
 # The triggers are stored, so that they also work after a rollback.
 STATEMENTS: Final = (
@@ -31,7 +46,7 @@ STATEMENTS: Final = (
     """INSERT INTO sum_horizon SELECT coalesce((
         SELECT ended_at FROM instances i WHERE state = 'completed' AND ended_at NOT NULL
             AND NOT EXISTS (SELECT 1 FROM incidents WHERE instance = i.key) ORDER BY ended_at LIMIT 1
-    ), (SELECT max(time) FROM partitions), 0)""",
+    ), (SELECT max(time) FROM partitions), 0) WHERE NOT EXISTS (SELECT 1 FROM sum_horizon)""",
     """CREATE TRIGGER IF NOT EXISTS sum_start AFTER INSERT ON instances
         BEGIN INSERT OR IGNORE INTO unsummed VALUES (new.key, 1); END""",
     """CREATE TRIGGER IF NOT EXISTS sum_end AFTER UPDATE OF state ON instances WHEN old.state = 'active'
