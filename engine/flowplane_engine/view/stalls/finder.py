@@ -78,20 +78,23 @@ class StallFinder:
 
     def list_steps(self) -> list[int]:
         """Return the steps at which the last search has found stuck tokens without an incident."""
-        waiting = (it for it in self._stalls if it.tokens and it.tokens.table != "incidents")
+        waiting = (it for it in _without_overdue_tasks(self._stalls) if it.tokens and it.tokens.table != "incidents")
         return [step for it in waiting if it.place for step in it.place.steps]
 
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
-        here = [it for it in self._stalls if it.place and step in it.place.steps]
+        here = [it for it in _without_overdue_tasks(self._stalls) if it.place and step in it.place.steps]
         # A token's incident says more about it than its long wait, however many others wait.
         here.sort(key=lambda stall: list(Reason).index(stall.reason))
         return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
 
     def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:
         """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
-        # A slow instance is not stuck, so only the stall's own id selects it.
-        stalls = [*self.find(now), *(self.find_missed_targets(now) if stall_id else ())]
+        # A late instance is not stuck, so only the stall's own id selects it.
+        if stall_id:
+            stalls = [*self.find(now), *self.find_missed_targets(now)]
+        else:
+            stalls = _without_overdue_tasks(self.find(now))
         held = [stall.tokens for stall in stalls if stall.tokens and stall_id in ("", stall.id)]
         queries = ["SELECT NULL AS instance WHERE 0"]
         if not stall_id:
@@ -113,6 +116,11 @@ class StallFinder:
         """Return how many instances are stuck."""
         query, values = self.select_instances(now)
         return int(self._database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0])
+
+
+def _without_overdue_tasks(stalls: list[Stall]) -> list[Stall]:
+    """Programs cancel whatever is stuck, and must not cancel an instance only because a person is late."""
+    return [stall for stall in stalls if stall.reason is not Reason.OVERDUE_TASK]
 
 
 def measure_rest(started_at: float) -> float:

@@ -62,7 +62,8 @@ def test_a_task_is_a_problem_from_its_due_date_until_it_ends_or_is_postponed(is_
     assert office.stalls() == [("overdue_task", "approve", 2)]
     (stall,) = office.ask("stalls")["items"]
     held = office.ask("instances", stall=stall["id"])["items"]
-    assert [it["tokens"][0]["stall_id"] for it in held] == [stall["id"]] * 2
+    assert [it["tokens"][0]["stall_id"] for it in held] == [None] * 2
+    assert office.keys(state="stuck") == []
     work(office, keys[0], CREDENTIAL, "complete")
     work(office, keys[1], CREDENTIAL, "change", dueDate="9999-01-01")
     office.wait(60)
