@@ -78,10 +78,10 @@ def test_a_result_that_is_no_priority_is_an_incident(value):
 
 
 @pytest.mark.parametrize("text", ["high", "1.5", "2147483648", "=1 +"])
-def test_a_wrong_priority_is_refused_but_ignored_in_a_version_that_an_earlier_release_has_stored(text):
-    with pytest.raises(CommandRejected, match="job priority"):
-        Scenario(model_with(text))
+def test_a_wrong_priority_is_ignored_with_a_warning_as_in_earlier_releases(text):
     engine = open_earlier_version(text)
+    (version,) = engine.deploy([("model.bpmn", model_with(text) + b"\n")])
+    assert f"has the job priority {text!r}, which is ignored" in version.warnings[0].message
     engine.create_instance("process")
     assert engine.activate_jobs("pay", 1, 1000)[0].priority == 0
 

@@ -13,6 +13,7 @@ from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_prob
 from flowplane_engine.languages.bpmn.graph import Behavior, Call, DecisionCall, Job, Loop, Mapping
 from flowplane_engine.languages.bpmn.reading.bindings import read_binding, read_form_binding
 from flowplane_engine.languages.bpmn.reading.source import NULL
+from flowplane_engine.languages.bpmn.warnings import WarningCode
 from flowplane_engine.languages.feel import Expression
 
 if TYPE_CHECKING:
@@ -87,9 +88,11 @@ def _read_priority(source: Source, xml: XmlElement) -> Expression | None:
         if definition is None or not (text := document.attribute(definition, "priority")):
             continue
         is_number = re.fullmatch("[+-]?[0-9]{1,10}", text) and int(text) in JOB_PRIORITIES
-        if not is_number and text[0] != "=":
-            source.problems.add(owner, f"has the job priority {text[:100]!r}, which is not a 32-bit whole number")
-        return source.read_value(owner, "a job priority", text)
+        if is_number or (text[0] == "=" and not Expression(text).error):
+            return source.read_value(owner, "a job priority", text)
+        # Releases before 1.8.0 accept such a file, so it must still deploy.
+        warning = f"has the job priority {text[:100]!r}, which is ignored: use a 32-bit whole number, or valid FEEL"
+        source.warnings.add(owner, WarningCode.IGNORED_SETTING, warning)
     return None
 
 
