@@ -38,6 +38,7 @@ def test_a_cluster_is_backed_up_and_resized_while_admission_changes_its_pods(kub
                 with_backup = replace(desired, backup=BackupRef(desired.cluster_id, 1))
                 converge(region.backend, with_backup, region.next_token, lambda seen: seen.backup is TaskState.DONE)
                 larger = replace(desired, spec_generation=2, size=replace(desired.size, memory_mib=768))
+                assert eventually(lambda: not region.backend.reserve(larger, [0], fencing_token=region.next_token()))
                 converge(region.backend, larger, region.next_token)
                 assert region.another_backend().observe(larger).drift == ""
 
