@@ -36,6 +36,7 @@ _WARNINGS = {
     WarningCode.UNKNOWN_SETTING: "a `zeebe:` element or attribute that this release does not know",
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
+    WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
     WarningCode.MISSING_VALUE: "a value that the engine does not provide there, such as a missing cluster variable",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",
     WarningCode.NOT_EXECUTABLE: "a process that is left out",

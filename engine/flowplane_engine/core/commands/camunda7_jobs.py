@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.command_limits import check_room
-from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
+from flowplane_engine.core.flow.juel_steps import JuelStep
 from flowplane_engine.core.records.events import Exit, Step, WaitEnded
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tasks.task_listeners import decode_headers
@@ -53,13 +53,16 @@ def throw_error(
 ) -> None:
     """Give a worker's error to the element that was `found` to catch it. Without one, the token's path ends."""
     instance = job.owner
+    is_item = instance.parent is not None and instance.parent.element.body is instance.element
     step = JuelStep(tokens, instance)
     step.host.assume(variables)
     try:
         if found is not None:
             step.prepare_catch(*found, cause.code, message)
+        elif not is_item and (settings := instance.element.camunda7):
+            step.end(instance, settings)
     except EvaluationError as error:
-        reason = f"The error was not thrown, because an out mapping of a call activity failed: {error}."
+        reason = f"The error was not thrown, because an out mapping, end listener or output parameter failed: {error}."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason) from None
     write = step.plan_writes(check_room)
     # A user task is cancelled along with its element.
@@ -71,7 +74,10 @@ def throw_error(
         is_camunda7 = found[1].camunda7 is not None
         catcher.trigger(*found, NO_VARIABLES if is_camunda7 else variables)
         return
-    end_interrupted(tokens, [instance])
+    if is_item:
+        # Its loop counts it as completed, and checks the completion condition.
+        tokens.complete(instance, NO_VARIABLES)
+        return
     tokens.leave(instance, Exit.TERMINATED)
     if instance.parent is not None and not instance.parent.child_count:
         tokens.steps.append((instance.parent, Step.CONTINUE))

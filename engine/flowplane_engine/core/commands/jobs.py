@@ -88,7 +88,6 @@ class Jobs:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Job {key} is no task, and has no local variables.")
         else:
             check_room(self._tokens, job.owner, merge(local_variables, variables))
-            self._tokens.write(job.owner.key, local_variables, job.owner.key)
         if (settings := job.owner.element.camunda7) and key in self._state.user_tasks:
             camunda7_jobs.complete_user_task(self._tokens, job, settings, variables)
         elif not job.kind:
@@ -98,6 +97,9 @@ class Jobs:
                 return begin_change(self._tokens, job, listening)
             self._tokens.emit(WaitEnded(key))
             self._tokens.complete(job.owner, variables)
+            if local_variables != NO_VARIABLES:
+                # These come last, or they would catch the other variables of the same names.
+                self._tokens.write(job.owner.key, local_variables, job.owner.key)
         elif job.kind is JobKind.EXECUTION_LISTENER:
             complete_listener(self._tokens, job, variables)
         elif result.problem:

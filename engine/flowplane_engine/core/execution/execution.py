@@ -21,7 +21,7 @@ from flowplane_engine.core.flow.command_limits import (
     require_room,
 )
 from flowplane_engine.core.flow.joins import finish_complete_join
-from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
+from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
 from flowplane_engine.core.flow.mappings import apply_mappings, read_job_priority, read_job_type, read_retries
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.budgets import StepHeld
@@ -330,9 +330,12 @@ class Execution:
         if type_ is EventType.TERMINATE:
             assert instance.parent is not None
             siblings = [sibling for sibling in instance.parent.children if sibling is not instance]
-            end_interrupted(self._tokens, siblings)
+            problem = end_interrupted(self._tokens, siblings)
             for sibling in siblings:
                 self._tokens.terminate(sibling, ends_scope=True)
+            if problem:
+                continue_after(self._tokens, problem, instance, Step.FINISH)
+                return
         elif type_ is EventType.SIGNAL:
             self._catcher.throw_signal(instance, name, instance.variables)
         else:

@@ -13,7 +13,7 @@ from flowplane_engine.core.flow.command_limits import (
     require_room,
 )
 from flowplane_engine.core.flow.joins import take_flow
-from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
+from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
 from flowplane_engine.core.flow.mappings import apply_mappings
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import (
@@ -99,10 +99,10 @@ class Finisher:
             self._return_from_call(parent, instance)
         elif ends_loop:
             tokens.emit(LoopEnded(parent.key))
-            end_interrupted(tokens, parent.children)
+            problem = end_interrupted(tokens, parent.children)
             for sibling in parent.children:
                 tokens.terminate(sibling)
-            tokens.steps.append((parent, Step.FINISH))
+            continue_after(tokens, problem, parent, Step.FINISH)
         elif parent.element.ad_hoc is not None and not parent.is_compensating:
             self._ad_hoc.continue_after(parent, element)
         elif not parent.child_count or instance.is_compensating:
@@ -120,7 +120,7 @@ class Finisher:
         flows: Sequence[SequenceFlow] = element.outgoing
         ends_loop = False
         if settings is not None:
-            if settings.starts_late:
+            if settings.starts_late and not instance.arrived_flows:
                 step.start(settings)
             # Camunda 7 chooses the flows before the element's end listeners and output parameters.
             if not element.is_unconditional:
@@ -131,8 +131,7 @@ class Finisher:
                 ends_loop = camunda7.complete_item(step, parent)
             step.host.instance = parent
             for flow in flows:
-                step.host.flow_id = flow.id
-                step.notify("take", settings.flow_listeners.get(flow.id, ()))
+                step.take(flow, settings)
         if instance.is_process_instance:
             step.return_variables(instance)
         write = step.plan_writes()

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.core.flow.command_limits import has_room, require_room
 from flowplane_engine.core.records.causes import FROM_INPUT
+from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.variables.juel_host import JuelHost, encode_stored
+from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.feel import Context, EvaluationError
 from flowplane_engine.languages.juel import JuelExpression, Stored
 from flowplane_engine.languages.variable_json import join
@@ -20,11 +21,15 @@ if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.camunda7_settings import Settings, Transfer, Value
-    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
 
 _NULL: Final = Stored(b"null", "Null")
 # What copying a variable costs, in the steps of a context's budget.
 _COPY_STEPS: Final = 5
+_FAILED_END: Final = (
+    "An interrupted element could not finish its end listeners and output parameters, and they will not run again. "
+    "Set the variables that they should have set, and then retry."
+)
 
 
 class JuelStep:
@@ -51,9 +56,21 @@ class JuelStep:
     def end(self, instance: ElementInstance, settings: Settings) -> None:
         """Evaluate an instance's end listeners, and then its output parameters."""
         self.host.instance = instance
-        self.notify("end", settings.listeners.get("end", ()))
+        # In Camunda 7, each token at a joining gateway is an instance of its own.
+        for _ in range(len(instance.arrived_flows) or 1):
+            self.notify("end", settings.listeners.get("end", ()))
         for name, value in settings.outputs:
             self.set_at(instance.parent or instance, name, self._evaluate(value))
+
+    def take(self, flow: SequenceFlow, settings: Settings) -> None:
+        """Evaluate the listeners of an element's outgoing flow. A joining gateway starts with each token."""
+        self.host.flow_id = flow.id
+        self.host.element = flow.source
+        self.notify("take", settings.flow_listeners.get(flow.id, ()))
+        if flow.target.behavior is Behavior.JOIN and flow.target.camunda7 is not None:
+            self.host.element = flow.target
+            self.notify("start", flow.target.camunda7.listeners.get("start", ()))
+        self.host.element = None
 
     def notify(self, event_name: str, listeners: Iterable[JuelExpression]) -> None:
         """Evaluate listeners."""
@@ -132,22 +149,37 @@ class JuelStep:
         return write
 
 
-def end_interrupted(tokens: Tokens, instances: Sequence[ElementInstance]) -> None:
+def end_interrupted(tokens: Tokens, instances: Sequence[ElementInstance]) -> str:
     """Evaluate the end listeners and output parameters of what the model is about to interrupt, as Camunda 7 does.
 
-    An interruption cannot wait for an incident, so one that fails is skipped. Most often, it reads the result that the
-    interrupted work never gave.
+    An interruption cannot wait for an incident. So this returns what has failed, if anything, for `continue_after`.
     """
     if not instances or instances[0].element.camunda7 is None:
-        return
+        return ""
     step = JuelStep(tokens, instances[0])
+    problems = []
     for instance in instances:
         for inner in reversed(list(instance.walk())):
             settings = inner.element.camunda7
-            if settings is not None and not settings.starts_late and not inner.is_compensating:
-                with suppress(EvaluationError):
+            if settings is None or inner.is_compensating:
+                continue
+            if inner.arrived_flows or not settings.starts_late:
+                try:
                     step.end(inner, settings)
+                except EvaluationError as error:
+                    problems.append(f"At {inner.element.label}: {error}.")
     for scope, variables in step.host.writes.items():
         patch = encode_stored(variables)
         if has_room(scope, patch):
             tokens.write(scope.key, patch, step.instance.key)
+        else:
+            problems.append(f"The variables for {scope.element.label} are too large.")
+    return " ".join(dict.fromkeys(problems))
+
+
+def continue_after(tokens: Tokens, problem: str, instance: ElementInstance, step: Step) -> None:
+    """Queue the step that follows an interruption, or hold it with an incident if `end_interrupted` had a problem."""
+    if problem:
+        tokens.raise_incident(instance, IncidentReason.EVALUATION, f"{_FAILED_END} {problem}", step)
+    else:
+        tokens.steps.append((instance, step))

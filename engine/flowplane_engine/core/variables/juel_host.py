@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.variables.open_variables import OpenScopes
+    from flowplane_engine.languages.bpmn.graph import Element
 
 _TASK_DATES: Final = {"dueDate": "dueDate", "followUpDate": "followUpDate", "createTime": "creationDate"}
 
@@ -35,6 +36,7 @@ class JuelHost:
 
     Attributes:
         instance: where the next expression runs.
+        element: the current activity, if that is not the element of `instance`.
         event_name, flow_id: what the next listener is for.
         task_key, task_headers: the user task of a task listener.
         writes: the variables that each scope is to get.
@@ -42,6 +44,7 @@ class JuelHost:
 
     open_scopes: OpenScopes
     instance: ElementInstance
+    element: Element | None = None
     event_name: str = ""
     flow_id: str = ""
     task_key: int = 0
@@ -118,9 +121,9 @@ class JuelHost:
             "processDefinitionId": f"{process.id}:{process.version}:{process.key}",
             "processBusinessKey": instance.process_instance.business_id,
             "businessKey": instance.process_instance.business_id,
-            "currentActivityId": element.id,
+            "currentActivityId": (self.element or element).id,
             "taskDefinitionKey": element.id,
-            "currentActivityName": element.name,
+            "currentActivityName": (self.element or element).name,
             "name": read_attribute(self.task_headers, "name") or element.name,
             "currentTransitionId": self.flow_id,
             "eventName": self.event_name,

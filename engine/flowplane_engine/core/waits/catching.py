@@ -13,7 +13,7 @@ from flowplane_engine.core.flow.command_limits import (
     find_excess,
     has_room,
 )
-from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
+from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
 from flowplane_engine.core.partitioning import ALL_OTHERS
@@ -141,6 +141,10 @@ class EventCatcher:
         elif owner.key == element.process.key:
             # The owner represents the definition: this is a start event.
             self.start_instance(element, variables)
+        elif element.camunda7 is not None and variables != NO_VARIABLES:
+            # Camunda 7 gives the variables to the element that has waited, before it interrupts anything.
+            tokens.distribute(owner, variables, owner.key)
+            self.trigger(owner, element, NO_VARIABLES)
         elif element.behavior is Behavior.SCOPE:
             start = self._enter_event_subprocess(owner, element)
             if element.local_payload_names:
@@ -149,15 +153,19 @@ class EventCatcher:
         else:
             parent = owner.parent
             assert parent is not None
+            problem = ""
             if element.is_interrupting:
-                self._interrupt(owner)
+                problem = self._interrupt(owner)
             event = tokens.place(parent, element)
             if owner.is_cancelled:
                 hold_boundary_event(tokens, event, owner)
             elif ListenerEvent.START in element.listeners:
                 # Behind an event-based gateway, an event is entered only when it has occurred.
                 tokens.emit(ListeningChanged(event.key, Listening(ListenerEvent.START, is_finishing=True)))
-            tokens.complete(event, variables)
+            if problem:
+                continue_after(tokens, problem, event, Step.FINISH)
+            else:
+                tokens.complete(event, variables)
 
     def start_instance(
         self,
@@ -181,18 +189,21 @@ class EventCatcher:
         tokens.steps.append((started, Step.BEGIN))
         return started
 
-    def _interrupt(self, owner: ElementInstance) -> None:
+    def _interrupt(self, owner: ElementInstance) -> str:
+        """End an instance, and return the problem of `end_interrupted`."""
         is_event_based_gateway = owner.element.behavior is Behavior.CATCH and owner.element.event is None
-        end_interrupted(self._tokens, [owner])
+        problem = end_interrupted(self._tokens, [owner])
         if is_event_based_gateway:
             self._tokens.leave(owner, Exit.COMPLETED)
         else:
             self._tokens.terminate(owner)
+        return problem
 
     def _enter_event_subprocess(self, owner: ElementInstance, element: Element) -> ElementInstance:
         tokens = self._tokens
+        problem = ""
         if element.is_interrupting:
-            end_interrupted(tokens, owner.children)
+            problem = end_interrupted(tokens, owner.children)
             for child in owner.children:
                 tokens.terminate(child, ends_scope=True)
             for wait in owner.waits:
@@ -202,6 +213,9 @@ class EventCatcher:
         if element.is_interrupting and owner.child_count:
             subprocess = tokens.place(owner, element)
             hold_event_subprocess(tokens, subprocess)
+        elif problem:
+            subprocess = tokens.place(owner, element)
+            continue_after(tokens, problem, subprocess, Step.BEGIN)
         else:
             subprocess = tokens.enter(owner, element)
         assert element.start is not None

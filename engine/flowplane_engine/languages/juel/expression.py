@@ -36,10 +36,11 @@ class JuelExpression(Expression):
     Attributes:
         variable: The name `x` if the text is exactly `${x}`, and otherwise None.
         names: The variables that it reads by their bare names.
+        objects: Those of them whose properties or methods it uses.
         writes: Whether it changes a variable or the task.
     """
 
-    __slots__ = ("_owners", "_tree", "names", "variable", "writes")
+    __slots__ = ("_owners", "_tree", "names", "objects", "variable", "writes")
 
     def __init__(
         self, text: str, *, has_task: bool = False, can_write: bool = False, unsupported: frozenset[str] = frozenset()
@@ -50,6 +51,7 @@ class JuelExpression(Expression):
         self.is_constant = "${" not in text and "#{" not in text
         self.variable: str | None = None
         self.names: frozenset[str] = frozenset()
+        self.objects: frozenset[str] = frozenset()
         self.writes = False
         self._owners = ("execution", "task") if has_task else ("execution",)
         self._tree = Node(Kind.LITERAL, text)
@@ -61,6 +63,7 @@ class JuelExpression(Expression):
             self.error = f"{shorten(text)!r}: {error}"
             return
         self.names = frozenset(inspection.names)
+        self.objects = frozenset(inspection.objects)
         self.writes = inspection.writes
         problems = list(dict.fromkeys(inspection.problems))[:_MAX_PROBLEMS]
         if self.writes and not can_write:

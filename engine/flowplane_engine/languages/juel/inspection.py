@@ -24,6 +24,7 @@ class Inspection:
 
     Attributes:
         names: The variables that must exist if their part of the expression runs.
+        objects: Those of them whose properties or methods it uses. In Camunda 7, each could also be a bean.
         writes: Whether it changes a variable or the task.
         problems: Each reason why it cannot run.
     """
@@ -31,6 +32,7 @@ class Inspection:
     def __init__(self, tree: Node, owners: tuple[str, ...], unsupported: frozenset[str]) -> None:
         """Raise `JuelSyntaxError` if the tree is too high to evaluate."""
         self.names: set[str] = set()
+        self.objects: set[str] = set()
         self.writes = False
         self.problems: list[str] = []
         self._owners = owners
@@ -49,6 +51,8 @@ class Inspection:
         if node.kind in (Kind.METHOD, Kind.PROPERTY) and owners[0]:
             self._require_values(owners[1:])
             return self._visit_member(node, owners[0])
+        if node.kind in (Kind.METHOD, Kind.PROPERTY) and node.parts[0].kind is Kind.NAME:
+            self.objects.add(node.parts[0].value)
         if node.kind is Kind.METHOD:
             self._check_method(node)
         elif node.kind is Kind.FUNCTION and FUNCTIONS not in METHODS.get((node.value, len(node.parts)), ()):

@@ -104,3 +104,11 @@ def test_settings_without_effect_get_one_warning_for_each_reason():
     history, flags = Camunda7(file).deployed[0].warnings
     assert "historyTimeToLive without effect" in history.message
     assert "asyncBefore, asyncAfter without effect" in flags.message
+
+
+def test_a_name_that_may_be_a_bean_gets_one_warning():
+    first = external("a", parameters({"url": "${settings.url}", "id": "${execution.id}"}, {"order": "${plain}"}))
+    second = external("b", parameters({"port": "${settings.get('port')}", "total": "${order.total}"}))
+    (warning,) = Camunda7(line(first, second)).deployed[0].warnings
+    assert warning[:2] == ("a", "POSSIBLE_BEAN")
+    assert "'settings'" in warning.message

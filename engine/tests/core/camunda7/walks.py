@@ -44,6 +44,7 @@ END = ("last", {})
 TYPED = {"n": (5, "Long"), "s": (2, "Short"), "at": ("2027-01-31T10:00:00.000Z", "Date"), "doc": ({"a": [1]}, "Json")}
 ERROR_END = node("endEvent", "fail", tag("errorEventDefinition", errorRef="error"))
 KEY = "${execution.processBusinessKey}"
+NOTE_PLACE = "execution.setVariable('log', log.concat(execution.currentActivityId).concat(' '))"
 INPUTS = {
     "x": "${x + 1}",
     "y": "${x}",
@@ -395,6 +396,30 @@ WALKS = {
         ],
         {},
         [("a", {"r": (1, "Long")}), ("h", {"z": 1}), END],
+    ),
+    "listeners of a join": Walk(
+        [
+            line(
+                node("parallelGateway", "fork"),
+                node("parallelGateway", "join", listener("start", NOTE_PLACE), note("end", "end")),
+                LAST,
+                beside=flow("fork", "a") + external("a") + flow("a", "join", listener("take", NOTE_PLACE)),
+            )
+        ],
+        {"log": ""},
+        [("a", {}), END],
+    ),
+    "uncaught error of an item": Walk(
+        [
+            line(
+                external(
+                    "a", loop(tag("loopCardinality", "2"), tag("completionCondition", "${nrOfCompletedInstances == 1}"))
+                ),
+                LAST,
+            )
+        ],
+        {},
+        [("a!", {}), END],
     ),
     "decisions": Walk(
         [

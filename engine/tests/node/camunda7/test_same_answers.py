@@ -357,3 +357,13 @@ def test_a_decision_gives_a_row_for_each_matching_rule(api, name):
     assert rows == [{"percent": typed("Long", 5)}]
     assert api.post(f"decision-definition/{definition_id}/evaluate", variables=values(total=1)) == []
     assert api.ids("decision-definition", key=name, latestVersion=True) == {definition_id}
+
+
+def test_a_local_variable_does_not_catch_a_result_of_the_same_name(api, name):
+    api.deploy(model(name, external(name), REVIEW))
+    instance = api.start(name)
+    (task,) = api.fetch(name)
+
+    assert api.report(task, "complete", variables=values(total=1), localVariables=values(total=2)) == 204
+
+    assert api.variables(instance) == {"total": typed("Integer", 1)}

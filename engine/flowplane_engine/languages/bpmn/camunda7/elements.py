@@ -13,6 +13,7 @@ from flowplane_engine.languages.bpmn.camunda7_settings import Settings
 from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.generated_forms import read_fields
 from flowplane_engine.languages.bpmn.graph import Behavior, Condition, EventType
+from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.events import THROWING
 from flowplane_engine.languages.bpmn.warnings import WarningCode
 
@@ -50,6 +51,28 @@ def read_settings(draft: Draft) -> None:
             source.problems.add(xml, "has a listener that would never run: move it to the element after the flow")
         elif flow.source.camunda7 is not None:
             flow.source.camunda7.flow_listeners[flow.id] = listeners
+    _warn_of_beans(draft)
+
+
+def _warn_of_beans(draft: Draft) -> None:
+    """`${a.b}` reads a variable or a bean. Unless the model sets `a`, only its author knows which."""
+    variables: set[str] = set()
+    for element in draft.origins:
+        if element.loop is not None:
+            variables.add(element.loop.item_name)
+        activity = element.body or element
+        if activity.decision is not None:
+            variables.add(activity.decision.result_name)
+        if settings := activity.camunda7:
+            variables.update((settings.result_name, settings.code_name, settings.message_name))
+            variables.update(parameter.name for parameter in (*settings.inputs, *settings.outputs))
+            variables.update(transfer.target for transfer in settings.returned)
+            variables.update(field.id for field in settings.fields)
+    for name, xml in draft.source.juel_objects.items():
+        if name not in variables:
+            text = f"uses {shorten(name)!r}, which must be a variable. If it is a bean, send its values as a variable"
+            draft.source.warnings.add(xml, WarningCode.POSSIBLE_BEAN, text)
+    draft.source.juel_objects.clear()
 
 
 def _is_event_gateway(draft: Draft, element: Element) -> bool:

@@ -39,6 +39,8 @@ class Source:
         if not is_camunda7 and is_made_for_camunda7(root):
             self.warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
         self.recent_feature = ""
+        # The `objects` of that process's JUEL, each with the first element that uses it.
+        self.juel_objects: dict[str, XmlElement] = {}
         self.processes = list(document.children(root, "process"))
         # Messages, signals, errors and similar definitions are siblings of the processes that use them.
         self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}
@@ -88,4 +90,6 @@ class Source:
         expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=_UNSUPPORTED_JUEL)
         if expression.error:
             self.problems.add(owner, f"has {purpose} that cannot run: {expression.error}")
+        for name in sorted(expression.objects):
+            self.juel_objects.setdefault(name, owner)
         return expression
