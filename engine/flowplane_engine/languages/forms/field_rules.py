@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import regex  # type: ignore[import-untyped]
 
+from flowplane_engine.languages.feel.functions.pattern_size import check_pattern_size
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -114,9 +116,10 @@ def _matches(pattern: str, text: str) -> bool:
     # In JavaScript, digits and letters are those of ASCII, but spaces are those of Unicode.
     spellings = {text, re.sub(r"[^\S\x00-\x7f]", " ", text)}
     try:
+        check_pattern_size(pattern)
         return any(regex.search(pattern, it, regex.ASCII, timeout=_PATTERN_SECONDS) for it in spellings)
     except TimeoutError:
         return False
     except (regex.error, OverflowError, ValueError):
-        # Only JavaScript knows this syntax. Refusing every text would make the task impossible.
+        # Only JavaScript can run this pattern. Refusing every text would make the task impossible.
         return True

@@ -77,3 +77,14 @@ def test_an_expression_that_is_too_long_is_refused_when_it_is_read(text, problem
 
 def test_a_long_list_of_conditions_is_fine():
     assert evaluate(" or ".join(f"amount = {number}" for number in range(200))) is True
+
+
+@pytest.mark.parametrize(
+    "pattern", ["a{200000}", "(a{400}[)]){400,}", "(?x)(a{4 00}) {400}", "(" * 16 + "a" + ")+" * 16]
+)
+def test_a_pattern_cannot_fill_the_memory_while_it_is_compiled(pattern):
+    assert "too many repetitions" in failure_of(f'matches("a", "{pattern}")')
+
+
+def test_optional_and_consecutive_repetitions_do_not_multiply():
+    assert evaluate('matches("a", "(a{1,9999}){1,9999}|(b{999})(c{999})")') is True

@@ -15,6 +15,7 @@ import regex  # type: ignore[import-untyped]
 
 from flowplane_engine.languages.feel.context import Context
 from flowplane_engine.languages.feel.errors import EvaluationError
+from flowplane_engine.languages.feel.functions.pattern_size import check_pattern_size
 from flowplane_engine.languages.feel.functions.registry import builtin
 
 _FLAGS = {"s": regex.DOTALL, "m": regex.MULTILINE, "i": regex.IGNORECASE, "x": regex.V1}
@@ -39,6 +40,7 @@ def compile_pattern(pattern: str, flags: str) -> regex.Pattern[str]:
     pattern = _QUOTED.sub(_escape_quoted, pattern)
     if "x" in flags:
         pattern = _remove_space(pattern)
+    check_pattern_size(pattern)
     options = regex.V1
     for flag in flags:
         options |= _FLAGS[flag]
