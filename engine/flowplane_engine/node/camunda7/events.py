@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -16,7 +18,7 @@ from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
 from flowplane_engine.protocol.camunda7.variables import read_value
-from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope, require_any
 
 if TYPE_CHECKING:
@@ -63,7 +65,7 @@ class _Correlation:
                 raise self._refuse("Several receivers match it. Narrow it down, or set `all`")
             if not subscriptions:
                 if processes:
-                    return [await self._start(processes[0])]
+                    return await self._start(processes[0])
                 raise self._refuse("No waiting instance and no start event matches it")
             # If the instance has moved on since the lookup, it may wait for the same message again.
             if results := await self._deliver(subscriptions[0]):
@@ -75,19 +77,31 @@ class _Correlation:
         subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
         if len(subscriptions) > _MAX_RECEIVERS:
             raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
+        # A client that leaves must not stop the message halfway, since nobody would learn of that.
+        sending = self._cluster.background.start(self._reach_each(subscriptions, processes))
+        results, refusal = await asyncio.shield(sending)
+        if refusal is None:
+            return results
+        if not results:
+            raise refusal
+        progress = f"{len(results)} of {len(subscriptions) + len(processes)} receivers"
+        detail = f"The message has reached only {progress}. The last error was: {refusal.detail}"
+        raise Refused(detail, HTTPStatus.INTERNAL_SERVER_ERROR)
+
+    async def _reach_each(self, subscriptions: list[int], processes: list[str]) -> tuple[list[Json], Refused | None]:
+        """Return the results and the last error. A receiver that cannot take the message does not hold up others."""
+        commands = [partial(self._deliver, key) for key in subscriptions]
+        commands += [partial(self._start, process_id) for process_id in processes]
         results = []
-        try:
-            for key in subscriptions:
-                results += await self._deliver(key)
-            for process_id in processes:
-                results += [await self._start(process_id)]
-        except (Refused, *NODE_ERRORS) as error:
-            if not results:
-                raise
-            progress = f"{len(results)} of {len(subscriptions) + len(processes)} receivers"
-            detail = f"The message has reached only {progress}. For the next: {describe_error(error, 'message').detail}"
-            raise Refused(detail, HTTPStatus.INTERNAL_SERVER_ERROR) from None
-        return results
+        refusal = None
+        for command in commands:
+            try:
+                results += await command()
+            except (Refused, *NODE_ERRORS) as error:
+                refusal = describe_error(error, "message")
+                if refusal.rpc_status is not RpcStatus.FAILED_PRECONDITION:
+                    break
+        return results, refusal
 
     async def _find_receivers(self, limit: int) -> tuple[list[int], list[str]]:
         body = self._body
@@ -110,12 +124,12 @@ class _Correlation:
             return [_describe_result("Execution", "execution", execution)]
         return []
 
-    async def _start(self, process_id: str) -> Json:
+    async def _start(self, process_id: str) -> list[Json]:
         body = self._body
         business_key = "" if body.business_key is None else str(body.business_key)
         command = Start(process_id, 0, business_key, body.variables_in_result_enabled, message=body.message_name)
         instance = await self._cluster.run(0, command, self._variables)
-        return _describe_result("ProcessDefinition", "processInstance", instance)
+        return [_describe_result("ProcessDefinition", "processInstance", instance)]
 
     def _refuse(self, reason: str) -> Refused:
         """Applications recognize this error by the name of Camunda 7's exception in its text."""
