@@ -3,13 +3,18 @@ window.readDialect = (() => {
   const ZEEBE = "http://camunda.org/schema/zeebe/1.0";
   const MODELER = "http://camunda.org/schema/modeler/1.0";
   const CAMUNDA7 = "http://camunda.org/schema/1.0/bpmn";
+  // Camunda 7's early modellers wrote this namespace, with the prefix "camunda".
+  const ACTIVITI = "http://activiti.org/bpmn";
   const XMLNS = "http://www.w3.org/2000/xmlns/";
   const PRODUCTS = { camunda: "Camunda 7", operaton: "Operaton", cibseven: "CIB seven" };
   const PLATFORMS = ["Camunda Platform", "Operaton", "CIB seven"];
   // The libraries do not write an attribute that has its default.
   const DEFAULTS = ["", "true", "false", "latest", "resultList"];
 
-  const productOf = (namespace) => PRODUCTS[namespace?.match(/^http:\/\/(camunda|operaton|cibseven)\.org\/schema\/1\.0\/(bpmn|dmn)$/)?.[1]];
+  const productOf = (namespace) => {
+    if (namespace === ACTIVITI) return PRODUCTS.camunda;
+    return PRODUCTS[namespace?.match(/^http:\/\/(camunda|operaton|cibseven)\.org\/schema\/1\.0\/(bpmn|dmn)$/)?.[1]];
+  };
   const parse = (text) => new DOMParser().parseFromString(text, "text/xml");
   const listNodes = (xml) => [...xml.querySelectorAll("*")].flatMap((it) => [it, ...it.attributes]);
   const listDeclared = (nodes) => nodes.filter((it) => it.namespaceURI === XMLNS);
@@ -46,7 +51,7 @@ window.readDialect = (() => {
     const xml = parse(original);
     const nodes = listNodes(xml);
     const countUses = (namespace) => nodes.filter((it) => it.namespaceURI === namespace).length;
-    const declared = listDeclared(nodes).filter((it) => productOf(it.value));
+    const declared = listDeclared(nodes).filter((it) => productOf(it.value) && (it.value !== ACTIVITI || it.localName === "camunda"));
     const namespaces = [...new Set(declared.map((it) => it.value))].sort((one, other) => countUses(other) - countUses(one));
     const platform = xml.documentElement.getAttributeNS(MODELER, "executionPlatform");
     const isCamunda8 = platform === "Camunda Cloud" || countUses(ZEEBE) > 0;

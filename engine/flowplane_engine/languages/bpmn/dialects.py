@@ -11,11 +11,14 @@ from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.document import XmlElement
 
 # Operaton and CIB seven continue Camunda 7, with the same settings in namespaces of their own.
-CAMUNDA7_NAMESPACES: Final = tuple(
+_OWN_NAMESPACES: Final = tuple(
     f"{{http://{product}.org/schema/1.0/{language}}}"
     for language in ("bpmn", "dmn")
     for product in ("camunda", "operaton", "cibseven")
 )
+# Camunda 7 began as a fork of Activiti, and still reads its namespace. Its early modellers gave that their own prefix.
+_EARLY_DECLARATION: Final = ("camunda", "http://activiti.org/bpmn")
+CAMUNDA7_NAMESPACES: Final = (*_OWN_NAMESPACES, "{http://activiti.org/bpmn}")
 READ_AS_CAMUNDA8: Final = (
     "The file was made for Camunda 7, but is read as Camunda 8, as earlier releases read it. "
     'To have it read as Camunda 7, deploy it with the dialect "detect", or through /engine-rest.'
@@ -50,8 +53,8 @@ def is_made_for_camunda7(root: XmlElement) -> bool:
         # Many DMN files for Camunda 8 declare the namespace without using it.
         parts = root.iter("{*}decision", "{*}input")
         return any(name.startswith(CAMUNDA7_NAMESPACES) for part in parts for name in part.attrib)
-    declared = (namespace for _, (_, namespace) in etree.iterwalk(root, events=("start-ns",)))
-    if any(f"{{{namespace}}}" in CAMUNDA7_NAMESPACES for namespace in declared):
+    declared = {declaration for _, declaration in etree.iterwalk(root, events=("start-ns",))}
+    if _EARLY_DECLARATION in declared or any(f"{{{namespace}}}" in _OWN_NAMESPACES for _, namespace in declared):
         return True
     conditions = map(document.text, document.descendants(root, "conditionExpression"))
     return not document.find_other_product(root) and any(text.startswith(("${", "#{")) for text in conditions)

@@ -25,6 +25,7 @@ REFUSED = {
     "listener for 'timeout'": node("userTask", "it", listener("timeout", "1", "task")),
     "removeVariable": external("it", listener("end", "execution.removeVariable('x')")),
     "from 0 to 100": node("userTask", "it", c_priority="500"),
+    "give it a named message": node("receiveTask", "it"),
     "32 bits": external("it", c_taskPriority="9999999999"),
     "resource role": node("userTask", "it", tag("potentialOwner")),
     "decisionResult": node("businessRuleTask", "it", parameters({}, {"x": "${decisionResult}"}), c_decisionRef="d"),
@@ -112,3 +113,14 @@ def test_a_name_that_may_be_a_bean_gets_one_warning():
     (warning,) = Camunda7(line(first, second)).deployed[0].warnings
     assert warning[:2] == ("a", "POSSIBLE_BEAN")
     assert "'settings'" in warning.message
+
+
+@pytest.mark.parametrize(("prefix", "choice"), [(b"camunda", ""), (b"camunda", "detect"), (b"activiti", "camunda7")])
+def test_the_namespace_of_early_modellers_is_read(prefix, choice):
+    file = line(external("charge")).replace(b"camunda.org/schema/1.0", b"activiti.org")
+    file = file.replace(b"xmlns:c", b"xmlns:" + prefix).replace(b" c:", b" %b:" % prefix)
+    scenario = Camunda7(REVIEW)
+    scenario.deploy(file, choice=DialectChoice(choice))
+    scenario.restore_from_snapshot()
+    scenario.start()
+    assert scenario.jobs() == ["charge"]

@@ -163,6 +163,17 @@ class ActivityReader:
             self._refuse(f"is not valid: its {problem}")
         return value
 
+    def read_start_form(self) -> None:
+        """Read the form that a start event links."""
+        process = self._element.process
+        form_id = self.read_form_id()
+        if self._element is process.root.start:
+            process.start_form_id = form_id
+            process.start_form_binding = self.read_binding("formRef")
+        elif form_id:
+            text = f"links the form {shorten(form_id)!r}, which is not shown: only its trigger starts this event"
+            self._source.warnings.add(self._xml, WarningCode.IGNORED_SETTING, text)
+
     def read_form_id(self) -> str:
         """Return the id of the form that a user task or a start event links, or ""."""
         key = read_setting(self._xml, "formKey")

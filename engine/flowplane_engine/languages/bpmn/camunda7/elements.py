@@ -33,6 +33,8 @@ def read_settings(draft: Draft) -> None:
     source = draft.source
     draft.process.is_camunda7 = True
     draft.process.version_tag = read_setting(draft.xml, "versionTag")
+    if draft.process.root.start is None:
+        draft.process.root.start = _choose_default_start(draft.process.start_events)
     for element, xml in draft.origins.items():
         loop = document.child(xml, "multiInstanceLoopCharacteristics")
         if loop is not None and element.body is not None:
@@ -75,6 +77,15 @@ def _warn_of_beans(draft: Draft) -> None:
     draft.source.juel_objects.clear()
 
 
+def _choose_default_start(starts: list[Element]) -> Element | None:
+    """Return where a request or a call starts a process whose start events all have a trigger."""
+    timers = [start for start in starts if start.event and start.event.type is EventType.TIMER]
+    candidates = timers or starts
+    if len(candidates) == 1:
+        return candidates[0]
+    return None
+
+
 def _is_event_gateway(draft: Draft, element: Element) -> bool:
     return document.kind(draft.origins[element]) == "eventBasedGateway"
 
@@ -114,10 +125,7 @@ def _read_work(reader: ActivityReader, xml: XmlElement, element: Element) -> Non
         case "callActivity":
             reader.read_call()
         case "startEvent":
-            form_id = reader.read_form_id()
-            if element is element.process.root.start:
-                element.process.start_form_id = form_id
-                element.process.start_form_binding = reader.read_binding("formRef")
+            reader.read_start_form()
         case kind if kind in THROWING:
             for definition in document.children(xml, "messageEventDefinition"):
                 reader.read_service(definition)

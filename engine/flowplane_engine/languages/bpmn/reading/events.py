@@ -181,6 +181,8 @@ def _read_name(
     label = "name" if attribute == "name" else "code"
     if not text and is_needed and (definition is not None or not document.reference(reference, f"{kind}Ref")):
         reason = f"has no {kind}" if definition is None else f"has {with_article(kind)} without a {label}"
+        if source.is_camunda7 and document.kind(xml) == "receiveTask":
+            reason += ": give it a named message, and send that instead of signalling the execution"
         source.problems.add(xml, reason)
     return source.read_value(xml, with_article(f"{kind} {label}"), text)
 

@@ -38,10 +38,12 @@ route = Router[ManualRequest](schemas.FIRST_RUNS)
 async def get_start_options(request: ManualRequest) -> schemas.StartOptions:
     """Read how a version starts, and which variables it reads."""
     process = read_process(request, request.key)
+    # In a Camunda 7 model, a request may start at an event that also has a trigger.
+    starts = dict.fromkeys((process.root.start, *process.start_events))
     return {
         "process_id": process.id,
         "version": process.version,
-        "start_events": [_describe(request, it) for it in (process.root.start, *process.start_events) if it],
+        "start_events": [_describe(request, it) for it in starts if it],
         "form": await _read_form(request, request.key),
         "variable_names": await suggest_names(request, process),
     }
