@@ -11,7 +11,7 @@ from typing import Any
 from requests import Response
 
 from flowplane_client.client import Client
-from flowplane_client.errors import InvalidRequest
+from flowplane_client.errors import Conflict, InvalidRequest
 
 
 @dataclass(frozen=True)
@@ -35,10 +35,20 @@ def preview_cluster_change(client: Client, operation: str, cluster: dict[str, An
     return change
 
 
-def preview_deployment(client: Client, cluster_id: str, files: Iterable[tuple[str, bytes]]) -> Change:
+def preview_deployment(client: Client, cluster_id: str, files: Iterable[tuple[str, bytes]], dialect: str = "detect") -> Change:
     """Preview a deployment that is refused if another one comes first. Raises `InvalidRequest` for invalid files."""
-    body = {"files": [{"name": name, "content_base64": b64encode(content).decode()} for name, content in files]}
-    preview = client.deploy_models(cluster_id=cluster_id, body=body, dry_run=True)
+    body: dict[str, Any] = {"files": encode_files(files)}
+    try:
+        preview = client.deploy_models(cluster_id=cluster_id, body=body | {"dialect": dialect}, dry_run=True)
+    except (Conflict, InvalidRequest) as error:
+        # Engines before 1.8.0 refuse the member, and have only one dialect.
+        if dialect != "detect" or "dialect" not in str(error.problem):
+            raise
+        preview = client.deploy_models(cluster_id=cluster_id, body=body, dry_run=True)
+    else:
+        # Other files mean the same without the member, and then also deploy during an upgrade.
+        if any(model.get("is_camunda7") for file in preview["files"] for model in file["models"]):
+            body["dialect"] = dialect
     if not preview["is_valid"]:
         found = [*preview["errors"], *list_findings(preview, "errors")]
         raise InvalidRequest("Nothing was deployed.", {"errors": {"files": found}})
@@ -47,6 +57,11 @@ def preview_deployment(client: Client, cluster_id: str, files: Iterable[tuple[st
             del model["diagram"]
     body["preview_id"] = preview.pop("preview_id")
     return Change(preview, partial(client.send, "deploy_models", cluster_id=cluster_id, body=body))
+
+
+def encode_files(files: Iterable[tuple[str, bytes]]) -> list[dict[str, str]]:
+    """Return names and contents as a deployment's `files`."""
+    return [{"name": name, "content_base64": b64encode(content).decode()} for name, content in files]
 
 
 def list_findings(preview: dict[str, Any], kind: str) -> list[str]:

@@ -36,6 +36,7 @@ TOPICS = {
     "docs/run/console.md": ("clusters", "find", "notifications"),
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
     "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
+    "docs/build/camunda7.md#check-your-models": ("view_deploy_report",),
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
     "docs/run/editor.md": ("view_editor", "view_draft"),
     "docs/run/models.md#starting-and-stepping-through": (

@@ -24,6 +24,7 @@ from provisioning.workflows.earlier_releases import (
     check_precondition,
     complete_dry_run,
     kind_refusal,
+    report_refusal,
 )
 from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter
@@ -57,6 +58,8 @@ def change(
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
     if operation == "create_webhook" and content.keys() & {"kind", "headers", "routing_key"}:
         policy.enforce(channels_refusal(cluster))
+    if operation == "deploy_models" and content.get("separately"):
+        policy.enforce(report_refusal(cluster))
     if operation in ("start_repair", "complete_task", "start_instance", "deploy_models"):
         check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
     if operation == "start_repair":

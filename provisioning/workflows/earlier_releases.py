@@ -41,6 +41,12 @@ def channels_refusal(cluster: ClusterDetail) -> NoView | None:
     return policy.release_refusal(cluster.situation.release, FIRST_RELEASE_WITH[Feature.ALERT_CHANNELS], lack)
 
 
+def report_refusal(cluster: ClusterDetail) -> NoView | None:
+    """Return a refusal if the release cannot check a folder's files."""
+    since = members_of("NewDeployment")["separately"]["since"]
+    return policy.release_refusal(cluster.situation.release, since, "has no migration report")
+
+
 def check_members(cluster: ClusterDetail, request: str, given: Json) -> None:
     """Refuse a member that the release lacks. The engine would only say that it does not know the member."""
     for name, member in members_of(request).items():

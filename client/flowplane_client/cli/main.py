@@ -107,7 +107,7 @@ def walk(command: click.Command = main, path: str = "flowctl") -> Iterator[tuple
 for _command in (
     *(account.login, account.logout, account.whoami, account.contexts, account.usage),
     *(clusters.clusters, clusters.wait, backups.backups, env_files.env, api.api),
-    *(workflows.deploy, workflows.start, workflows.problems, workflows.retry),
+    *(workflows.check, workflows.deploy, workflows.start, workflows.problems, workflows.retry),
 ):
     main.add_command(_command)
 # These work before and after a command's name.

@@ -13,18 +13,26 @@ from flowplane_client.changes import list_findings, preview_deployment, preview_
 from flowplane_client.cli import common, output
 from flowplane_client.cli.common import cluster_argument, get_client
 from flowplane_client.errors import InvalidRequest, OperationFailed
+from flowplane_client.migration_report import MODEL_SUFFIXES, make_report
 from flowplane_client.transport import read_content
 
-_SUFFIXES = (".bpmn", ".dmn", ".form")
+_paths_argument = click.argument("paths", nargs=-1, required=True, type=click.Path(exists=True, path_type=Path))
+_dialect_option = click.option(
+    "--dialect",
+    type=click.Choice(["detect", "camunda7"]),
+    default="detect",
+    show_default=True,
+    help="With camunda7, a file that names no engine is also read as Camunda 7.",
+)
 
 
 def _find_models(path: Path) -> list[Path]:
     if not path.is_dir():
         return [path]
     visible = (it for it in path.rglob("*") if not any(part[0] == "." for part in it.relative_to(path).parts))
-    if found := sorted(it for it in visible if it.suffix.lower() in _SUFFIXES and it.is_file()):
+    if found := sorted(it for it in visible if it.name.lower().endswith(MODEL_SUFFIXES) and it.is_file()):
         return found
-    raise InvalidRequest(f"{path} has no file that ends in {', '.join(_SUFFIXES)}.")
+    raise InvalidRequest(f"{path} has no file that ends in {', '.join(MODEL_SUFFIXES)}.")
 
 
 def _read_models(paths: tuple[Path, ...]) -> list[tuple[str, bytes]]:
@@ -47,14 +55,42 @@ def _format_deployment(preview: dict[str, Any]) -> Iterator[str]:
 
 @click.command()
 @cluster_argument
-@click.argument("paths", nargs=-1, required=True, type=click.Path(exists=True, path_type=Path))
+@_paths_argument
+@_dialect_option
 @common.dry_run_option
-def deploy(cluster: str, paths: tuple[Path, ...]) -> None:
+def deploy(cluster: str, paths: tuple[Path, ...], dialect: str) -> None:
     """Deploy BPMN, DMN and form files or their folders, all or none."""
     client = get_client()
-    change = preview_deployment(client, client.find_cluster_id(cluster), _read_models(paths))
+    change = preview_deployment(client, client.find_cluster_id(cluster), _read_models(paths), dialect)
     common.show_preview(change, _format_deployment(change.preview))
     output.print_list(read_content(change.send())["items"], "id kind version new=is_new key=resource_key")
+
+
+def _format_report(report: dict[str, Any]) -> Iterator[str]:
+    for file in report["files"]:
+        yield f"{file['name']}: {file['status']}"
+        yield from (f"  Error: {it['message']}" for it in file["errors"])
+        yield from (f"  Warning: {it['message']}" for it in file["warnings"])
+    counts = Counter(file["status"] for file in report["files"])
+    yield f"{counts['refused']} refused, {counts['warnings']} with warnings, {counts['ready']} ready."
+    if report["skipped"]:
+        yield f"Skipped copies and other files: {len(report['skipped'])}. --json lists them."
+
+
+@click.command()
+@cluster_argument
+@_paths_argument
+@_dialect_option
+def check(cluster: str, paths: tuple[Path, ...], dialect: str) -> None:
+    """Print the migration report for files or folders, and deploy nothing.
+
+    The exit code is 2 if a deployment would refuse one of the files.
+    """
+    client = get_client()
+    report = make_report(client, client.find_cluster_id(cluster), paths, dialect)
+    output.print_result(report, _format_report(report))
+    if any(file["errors"] for file in report["files"]):
+        raise InvalidRequest("Some files cannot be deployed as they are.", {"code": "files_refused"})
 
 
 @click.command()

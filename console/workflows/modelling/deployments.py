@@ -21,6 +21,7 @@ from provisioning import policy, selectors
 from provisioning.domain.releases import Feature
 from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.contract import ROUTES
+from provisioning.workflows.earlier_releases import report_refusal
 from provisioning.workflows.promotions import read_bundle
 from tenants.roles import Permission
 
@@ -76,6 +77,21 @@ def check(page: ViewPage) -> HttpResponse:
         problems += [{"severity": "error", "message": f"In {draft['name']}: {it['message']}"} for it in draft["errors"]]
     problems += [it | {"severity": "warning"} for it in own["warnings"]]
     return JsonResponse({"problems": problems, "drafts": [it["name"] for it in drafts]})
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.MODELS_WRITE)
+def migration_report(page: ViewPage) -> HttpResponse:
+    """Show the page, whose script posts a folder's files in parts and joins the results."""
+    if page.request.method == "GET":
+        policy.enforce(report_refusal(page.cluster))
+        return page.render("models/migration_report", {"limits": links.LIMITS})
+    try:
+        files = links.add_files([], _read_uploads(page.request, "files"))
+        body = {"files": files, "dry_run": True, "separately": True, **_read_options(page)}
+        return JsonResponse(page.change("deploy_models", body=body))
+    except ControlPlaneError as error:
+        return JsonResponse({"detail": error.message}, status=error.http_status)
 
 
 def _render_deployed(page: ViewPage, deployed: Json) -> HttpResponse:

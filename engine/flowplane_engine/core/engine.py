@@ -99,6 +99,10 @@ class Engine(EngineBase):
         """Refuse as `deploy` would, but change nothing."""
         return self._deployments.plan(read, max_format)
 
+    def check_file(self, name: str, models: list[Model]) -> None:
+        """Refuse a file that no deployment would accept."""
+        self._deployments.check_file(name, models)
+
     def delete_resource(self, key: int, max_format: int = LATEST_FORMAT) -> None:
         """Delete a version of a process, a DMN file or a form."""
         delete_resource(self._tokens, self._catcher, key, max_format)

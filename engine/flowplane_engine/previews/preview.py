@@ -13,7 +13,7 @@ from flowplane_engine.core.commands.deployments import (
     kind_of,
     warn_of_ignored_priorities,
 )
-from flowplane_engine.core.flow.bindings import list_called_ids, name_target, warn_of_missing
+from flowplane_engine.core.flow.bindings import list_called_ids, list_needs, name_tagged, name_target, warn_of_missing
 from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.core.tables.files import Form, read_form_tag, read_models
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.commands.deployments import Model
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.previews.schemas import CalledModel, DeploymentPreview, FilePreview, ModelPreview
+    from flowplane_engine.previews.schemas import CalledModel, DeploymentPreview, FileLinks, FilePreview, ModelPreview, ModelProblem
 
 # These hold for a whole preview, so that its response and its page stay of a usable size.
 _MAX_CHANGED_LINES: Final = 2000
@@ -105,6 +105,45 @@ class Previewer:
             self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
         self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
 
+    def check_separately(self, engine: Engine) -> None:
+        """Instead of `plan`, check each file without the others, so that no file hides another one's problem."""
+        state = engine.state
+        for name, file in self._files.items():
+            models = [model for owner, model in self._models if owner == name]
+            try:
+                if models:
+                    engine.check_file(name, models)
+            except ElementRejected as error:
+                self._add_errors(name, {error.problem: error.element_id})
+            except CommandRejected as error:
+                self._add_errors(name, {error.message: ""})
+            for model in models:
+                file["models"].append(_describe_model(model))
+                self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
+            file["links"] = self._describe_links(state, name, models)
+
+    def _describe_links(self, state: State, name: str, models: list[Model]) -> FileLinks:
+        links: FileLinks = {"sha256": hashlib.sha256(self._contents[name]).hexdigest(), "defines": [], "needs": []}
+        if self._files[name]["errors"]:
+            return links
+        for model in models:
+            tags = _read_tags(model)
+            links["defines"] += [*tags, *(name_tagged(target, tag) for target, tag in tags.items() if tag)]
+            if isinstance(model, DecisionFile):
+                links["defines"].append(f"DMN file:{model.id}")
+        needs = (need for model in models if isinstance(model, Process) for need in list_needs(state, model))
+        for need in islice(needs, self._max_problems):
+            problem: ModelProblem = {
+                "element_id": show_text(need.element_id),
+                "code": WarningCode.MISSING_MODEL,
+                "message": need.message,
+            }
+            links["needs"].append({"name": need.name, "is_error": need.is_required, "problem": problem})
+        if next(needs, None):
+            message = f"Only the first {self._max_problems} calls of other models were checked."
+            self.warn(name, [ModelWarning("", WarningCode.MISSING_MODEL, message)])
+        return links
+
     def _list_calls(self, state: State) -> Iterator[CalledModel]:
         processes = (it for _, it in self._models if isinstance(it, Process))
         digests: dict[int, str] = {}
@@ -159,9 +198,7 @@ class Previewer:
     def _place(self, state: State, model: Model, content: bytes, is_changed: bool) -> ModelPreview:
         """Describe a model beside the latest version of its id."""
         kind, catalogue = kind_of(model), state.catalogue
-        shown = _describe(kind, model.id, "" if isinstance(model, Form) else model.name)
-        if is_camunda7(model):
-            shown["is_camunda7"] = True
+        shown = _describe_model(model)
         shown["version"] = version = catalogue.next_version(kind, model.id)
         if not (key := catalogue.find_latest(kind, model.id)):
             return shown
@@ -188,6 +225,13 @@ def _add_changes(shown: ModelPreview, model: Model, before: bytes, after: bytes,
             return max_lines
     shown["has_more_changes"] = False
     return lines
+
+
+def _describe_model(model: Model) -> ModelPreview:
+    shown = _describe(kind_of(model), model.id, "" if isinstance(model, Form) else model.name)
+    if is_camunda7(model):
+        shown["is_camunda7"] = True
+    return shown
 
 
 def _describe(kind: ResourceKind, model_id: str, name: str) -> ModelPreview:

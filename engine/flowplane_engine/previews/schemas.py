@@ -46,6 +46,14 @@ class NewDeployment(Input, kw_only=True):
     problems_only: Annotated[
         bool, about("If true, a dry run leaves out changes, diagrams and running instances.", since="1.8.0")
     ] = False
+    separately: Annotated[
+        bool,
+        about(
+            "If true, a dry run lists only each file's own problems, and its `links` to other files. "
+            "The results of many requests can then be joined into one report.",
+            since="1.8.0",
+        ),
+    ] = False
     dry_run: Annotated[bool, about("Only show what would change.", in_query=True)] = False
 
 
@@ -163,6 +171,22 @@ class ModelPreview(TypedDict):
     is_camunda7: NotRequired[bool]
 
 
+class NeededModel(TypedDict):
+    """A problem that a file has unless some file `defines` this name."""
+
+    name: str
+    is_error: bool
+    problem: ModelProblem
+
+
+class FileLinks(TypedDict):
+    """What a file offers to other files, and what it needs from them."""
+
+    sha256: str
+    defines: Annotated[list[str], about("Such as `process:order`. The names for version tags begin with `tagged:`.")]
+    needs: list[NeededModel]
+
+
 class FilePreview(TypedDict):
     """One file of a deployment."""
 
@@ -170,6 +194,7 @@ class FilePreview(TypedDict):
     errors: list[ModelProblem]
     warnings: list[ModelProblem]
     models: list[ModelPreview]
+    links: NotRequired[FileLinks]
 
 
 class DeploymentPreview(TypedDict):

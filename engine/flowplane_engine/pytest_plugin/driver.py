@@ -27,9 +27,16 @@ class EngineDriver(EngineClient):
         self._mocks.clear()
         self.request("POST", "/actuator/cluster/purge")
 
-    def deploy(self, *files: str | Path) -> list[Json]:
-        """Deploy processes, decisions and forms together, and return the warnings."""
-        parts = [("resources", (file.name, file.read_bytes())) for file in map(Path, files)]
+    def deploy(self, *files: str | Path, dialect: str = "") -> list[Json]:
+        """Deploy processes, decisions and forms together, and return the warnings.
+
+        The `dialect` "camunda7" reads them as /engine-rest does, and "detect" as the console does.
+        """
+        parts: list[tuple[str, str | tuple[str, bytes]]] = [
+            ("resources", (file.name, file.read_bytes())) for file in map(Path, files)
+        ]
+        if dialect:
+            parts.append(("dialect", dialect))
         deployed = self.request("POST", "/v2/deployments", *urllib3.encode_multipart_formdata(parts))
         return list(deployed.get("warnings", ()))
 

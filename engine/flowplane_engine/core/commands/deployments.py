@@ -140,6 +140,13 @@ class Deployments:
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 
+    def check_file(self, name: str, models: list[Model]) -> None:
+        """Make those checks of `plan` that no other file affects. Raises `CommandRejected`."""
+        _check_deployment([(name, model) for model in models], models)
+        for model in models:
+            if isinstance(model, Process):
+                self._plan_start_events(name, model)
+
     def _describe(self, name: str, model: Model, last_key: int) -> Deployed:
         latest = self._find_latest(model)
         if isinstance(latest, Process):

@@ -34,6 +34,20 @@ class _Link(NamedTuple):
     binding: Binding
 
 
+class Need(NamedTuple):
+    """A model that another file must define. If it `is_required`, a deployment without it is refused."""
+
+    name: str
+    is_required: bool
+    element_id: str
+    message: str
+
+
+def name_tagged(name: str, tag: str) -> str:
+    """Return the name of a `Need` for a version tag."""
+    return f"tagged:{tag!r}:{name}"
+
+
 def name_target(kind: ResourceKind, model_id: str) -> str:
     """Return a key of `Process.bound`."""
     return f"{kind}:{model_id}"
@@ -115,6 +129,26 @@ def warn_of_missing(state: State, process: Process, included: Mapping[str, str])
             message = f"The {kind} {target!r} of {element.label} {lack}."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
     return warnings.take()
+
+
+def list_needs(state: State, process: Process) -> Iterator[Need]:
+    """Yield what a process calls and would not find among the deployed models."""
+    for element, kind, target, binding in _list_references(process):
+        if not target:
+            continue
+        name = name_target(kind, target)
+        subject = f"The {kind} {target!r} of {element.label}"
+        lack = "none of the valid files has it: add or correct its file."
+        if binding and binding.tag is None:
+            message = f"{subject} must be in the same deployment, but {lack}"
+            yield Need(name, kind is not ResourceKind.FORM, element.id, message)
+        elif binding and binding.tag is not None and binding.tag.is_constant:
+            tag = binding.tag.text
+            if not _find_key(state, process, kind, target, tag):
+                message = f"{subject} is not deployed with the tag {tag!r}, and {lack}"
+                yield Need(name_tagged(name, tag), False, element.id, message)
+        elif not state.catalogue.list_keys(kind, target):
+            yield Need(name, False, element.id, f"{subject} is not deployed, and {lack}")
 
 
 def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:

@@ -58,7 +58,9 @@ async def deploy_models(
     files = _decode(body.files)
     choice = DialectChoice(body.dialect or "")
     if body.dry_run:
-        return await _preview(request, files, choice, problems_only=body.problems_only)
+        return await _preview(request, files, choice, body)
+    if body.separately:
+        raise Refused("`separately` needs a dry run. Nothing was deployed.")
     if body.problems_only:
         raise Refused("`problems_only` needs a dry run. Nothing was deployed.")
     call = PreviewedDeployment(list(files.items()), body.preview_id, choice)
@@ -152,7 +154,7 @@ def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
 
 
 async def _preview(
-    request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice, *, problems_only: bool
+    request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice, body: schemas.NewDeployment
 ) -> schemas.DeploymentPreview:
     node = request.node
     previewer = Previewer(files, choice)
@@ -163,11 +165,14 @@ async def _preview(
         if uses_connectors(content) and not request.runs_connectors():
             previewer.warn(name, [SWITCHED_OFF])
     first = await catch_up(node)
+    if body.separately:
+        previewer.check_separately(first.engine)
+        return previewer.result
     previewer.plan(first.engine, first.memory_limits.find_common_format())
-    is_complete = not problems_only and await _check_instances(node, previewer)
+    is_complete = not body.problems_only and await _check_instances(node, previewer)
     for _, result in previewer.targets.values():
         result["is_complete"] = is_complete
-    if not problems_only:
+    if not body.problems_only:
         await loop.run_in_executor(_READER, previewer.compare)
     return previewer.result
 
