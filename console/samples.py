@@ -28,6 +28,7 @@ class Sample:
     Attributes:
         install: the shell commands that fetch its client library.
         start: the shell command that runs it.
+        prepare: the shell commands that deploy and start the process, for a client that only works on tasks.
     """
 
     slug: str
@@ -36,14 +37,16 @@ class Sample:
     install: str
     start: str
     needs_rest: bool = False
+    prepare: str = ""
 
     @property
     def run(self) -> str:
         """The shell commands that load the env file and run the program."""
-        return f". ./{FORMATS['shell'].file_name}\n{self.start}"
+        return f". ./{FORMATS['shell'].file_name}\n{self.prepare}{self.start}"
 
 
 PROCESS = SampleFile("greet.bpmn")
+CAMUNDA7_PROCESS = SampleFile("greet_camunda7.bpmn")
 EVENT_REQUEST = SampleFile("send_event.sh")
 
 SAMPLES = (
@@ -68,4 +71,32 @@ SAMPLES = (
         "./greet",
     ),
     Sample("curl", "curl", (SampleFile("greet.sh"),), "", "sh greet.sh", needs_rest=True),
+)  # fmt: skip
+
+_DEPLOY_AND_START = r"""URL="$ZEEBE_REST_ADDRESS/engine-rest"
+LOGIN="$ZEEBE_CLIENT_ID:$ZEEBE_CLIENT_SECRET"
+curl -fsS -o /dev/null -u "$LOGIN" "$URL/deployment/create" -F data=@greet_camunda7.bpmn
+curl -fsS -o /dev/null -u "$LOGIN" "$URL/process-definition/key/greet7/start" \
+  -H 'Content-Type: application/json' -d '{"variables": {"name": {"value": "Ada"}}}'
+"""
+
+CAMUNDA7_SAMPLES = (
+    Sample(
+        "java7", "Java (Camunda 7)", (SampleFile("GreetCamunda7.java"), SampleFile("pom_camunda7.xml")),
+        "mvn --quiet -f pom_camunda7.xml dependency:copy-dependencies -DoutputDirectory=camunda7",
+        "java -cp 'camunda7/*' GreetCamunda7.java",
+        needs_rest=True, prepare=_DEPLOY_AND_START,
+    ),
+    Sample(
+        "node7", "Node.js (Camunda 7)", (SampleFile("greet_camunda7.mjs"),),
+        "npm init --yes && npm install camunda-external-task-client-js@3.1",
+        "node greet_camunda7.mjs",
+        needs_rest=True, prepare=_DEPLOY_AND_START,
+    ),
+    Sample(
+        "python7", "Python (Camunda 7)", (SampleFile("greet_camunda7.py"),),
+        "python3 -m venv .venv && . .venv/bin/activate\npip install 'camunda-external-task-client-python3==4.5.*'",
+        "python greet_camunda7.py",
+        needs_rest=True, prepare=_DEPLOY_AND_START,
+    ),
 )  # fmt: skip

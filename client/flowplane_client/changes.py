@@ -35,7 +35,9 @@ def preview_cluster_change(client: Client, operation: str, cluster: dict[str, An
     return change
 
 
-def preview_deployment(client: Client, cluster_id: str, files: Iterable[tuple[str, bytes]], dialect: str = "detect") -> Change:
+def preview_deployment(
+    client: Client, cluster_id: str, files: Iterable[tuple[str, bytes]], dialect: str = "detect"
+) -> Change:
     """Preview a deployment that is refused if another one comes first. Raises `InvalidRequest` for invalid files."""
     body: dict[str, Any] = {"files": encode_files(files)}
     try:

@@ -69,7 +69,11 @@ _MODELS = (
     NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), keywords="dmn"),
     NavPage("Forms", "view_forms", _READ, also=("view_form",)),
     NavPage(
-        "Deployments", "view_deployments", _READ, also=("view_deploy", "view_resource"), keywords="upload versions migration report"
+        "Deployments",
+        "view_deployments",
+        _READ,
+        also=("view_deploy", "view_resource"),
+        keywords="upload versions migration report",
     ),
     NavPage("Drafts", "view_drafts", _READ, also=("view_draft", "view_editor"), keywords="editor modeler modeller"),
     NavPage("Cluster variables", "view_cluster_variables", Permission.VARIABLES_READ, also=("view_cluster_variable",)),

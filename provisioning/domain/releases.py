@@ -45,6 +45,7 @@ class Feature(Enum):
     CALLER_FILTERS = auto()  # a filter can match an instance by the problems of those that it calls
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
     LINKED_MODELS = auto()  # it knows what drafts and versions call, and has a quick dry run for the editor
+    CAMUNDA7 = auto()  # it runs the models of Camunda 7, and serves /engine-rest
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
     HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
@@ -123,6 +124,7 @@ TABLE = (
             Feature.CALLER_FILTERS,
             Feature.LOSS_DETECTION,
             Feature.LINKED_MODELS,
+            Feature.CAMUNDA7,
             Feature.SETTING_SECRETS,
             Feature.IDEMPOTENCY_KEYS,
             Feature.HTTP_BASIC,

@@ -139,6 +139,26 @@ def test_a_folder_may_have_copies_and_files_of_one_name(flowctl, server, tmp_pat
     assert names == ["copy.bpmn", "a/diagram.bpmn", "b/diagram.bpmn"]
 
 
+@pytest.mark.parametrize("is_earlier_release", [False, True])
+def test_a_deployment_names_its_dialect_if_the_engine_knows_any(flowctl, server, tmp_path, is_earlier_release):
+    (tmp_path / "order.bpmn20.xml").write_text("model")
+    model = {"id": "order", "version": 1, "latest_version": None, "changes": [], "diagram": None}
+    if is_earlier_release:
+        server.answers.append((409, {"code": "no_view", "detail": "Engine release 1.7.0 has no “dialect” here."}))
+    else:
+        model["is_camunda7"] = True
+    preview = {"is_valid": True, "preview_id": "1", "files": [{"name": "order", "models": [model], "warnings": []}]}
+    server.answers += [(200, preview), (200, {"items": []})]
+    assert flowctl(f"deploy {ID} {tmp_path}").exit_code == 0
+    sent = [json.loads(it.body).get("dialect") for it in server.seen]
+    assert sent == (["detect", None, None] if is_earlier_release else ["detect", "detect"])
+
+
+def test_a_chosen_dialect_is_never_dropped(flowctl, server):
+    server.answers.append((409, {"code": "no_view", "detail": "Engine release 1.7.0 has no “dialect” here."}))
+    assert flowctl(f"deploy {ID} {__file__} --dialect camunda7").exit_code == 6
+
+
 def test_a_credential_whose_secret_was_lost_is_revoked(flowctl, server, tmp_path):
     (file := tmp_path / "a.env").write_text("before")
     server.answers += ["lost", (201, {"id": "new", "env_files": None}), (200, {})]

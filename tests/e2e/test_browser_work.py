@@ -8,6 +8,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.e2e.application_steps import NAMESPACES, ApplicationSteps
+from tests.e2e.camunda7_steps import report_in_browser
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
@@ -66,6 +67,10 @@ def test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task(ad
 
 def test_the_sample_shop_runs_and_is_removed(ada, cluster_id, checker):
     run_and_remove_sample(ada, cluster_id, checker)
+
+
+def test_a_folder_gets_its_migration_report(ada, cluster_id, checker, tmp_path):
+    report_in_browser(ada, cluster_id, checker, tmp_path)
 
 
 def test_dropped_files_are_previewed_and_deployed_unchanged(ada, cluster_id, checker):

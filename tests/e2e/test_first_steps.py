@@ -8,6 +8,7 @@ import subprocess
 import pytest
 from playwright.sync_api import expect
 
+from console.samples import CAMUNDA7_SAMPLES
 from embedded.http_client import wait_for
 from embedded.setup import VENV
 from tests.e2e.page_checks import PageChecker
@@ -59,8 +60,8 @@ def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -
 
 def assert_each_tab_shows_its_sample(page) -> None:
     files = {"Java": "Greet.java", "Node.js": "greet.mjs", "Go": "greet.go", "curl": "greet.sh", "Python": "greet.py"}
-    for title, name in files.items():
-        page.get_by_role("radio", name=title).check()
+    for title, name in ({it.title: it.sources[0].name for it in CAMUNDA7_SAMPLES} | files).items():
+        page.get_by_role("radio", name=title, exact=True).check()
         expect(page.locator(".languages > div:visible")).to_contain_text(name)
 
 

@@ -18,6 +18,7 @@ from embedded.http_client import wait_for
 from embedded.processes import run
 from embedded.setup import CHECKOUT
 from flowplane_client.cli.main import main
+from tests.e2e.camunda7_steps import report_with_flowctl
 from tests.views import MODEL
 
 pytestmark = [pytest.mark.product, pytest.mark.engine]
@@ -41,6 +42,7 @@ class Terminal:
             result = CliRunner().invoke(main, line, env=env, catch_exceptions=False)
         print(f"$ flowctl {line}\n{result.stderr}{result.stdout}")
         assert (result.returncode if self.is_installed else result.exit_code) == code
+        self.printed = result.stdout
         text = result.stderr if code else result.stdout
         return json.loads(text) if "--json" in line else text
 
@@ -66,6 +68,7 @@ def test_from_a_login_to_a_deleted_cluster(stack, flowctl, tmp_path):
     log_in(stack, customer, flowctl, tmp_path)
     create_cluster(flowctl, tmp_path)
     key = run_a_process(flowctl, tmp_path)
+    report_with_flowctl(flowctl, "orders", tmp_path)
     asyncio.run(ask_as_an_assistant(flowctl, key))
     act_as_a_pipeline(stack, customer, flowctl, tmp_path)
     if flowctl.is_installed:

@@ -27,6 +27,7 @@ from provisioning.backends.local.layout import RegionFolder
 from tests.e2e import losses, monitor_requests
 from tests.e2e.automation_requests import connect_without_secret, receive_events
 from tests.e2e.bills import download_bills
+from tests.e2e.camunda7_steps import report_on_marked_models, run_marked_model
 from tests.e2e.canaries import (
     control_plane_files,
     files,
@@ -70,6 +71,8 @@ CANARIES = (
     "export credentials",
     "source topic",
     "source credentials",
+    "Camunda 7 data",
+    "reported model",
 )
 
 
@@ -225,6 +228,8 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         fill_in_marked_forms(view, customer, cluster_id, canaries["request text"])
         work_on_task(view, customer, cluster_id, SampleShop(variables), canaries["request text"])
         try_decision(view, customer, cluster_id, canaries)
+        report_on_marked_models(customer, cluster_id, canaries["reported model"])
+        run_marked_model(customer, cluster_id, variables, canaries["Camunda 7 data"])
         view.export()
         view.read_kafka()
         view.manage_sender_keys()
@@ -257,6 +262,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
 
     assert set(find_canaries(canaries, files(stack.home.region))), "the engine has never seen the canaries"
     assert find_canaries({"event": canaries["event data"]}, files(stack.home.region)), "the cluster has lost its events"
+    assert not find_canaries({"model": canaries["reported model"]}, files(stack.home.region)), "a report was stored"
     assert set(find_canaries(canaries, segments(stack.home))), "the backup does not hold the canaries"
     logs = list(files(RegionFolder(stack.home.region / "local").cluster(UUID(cluster_id)).node(0).log))
     assert any(content for _, content in logs), "the engine has no log"

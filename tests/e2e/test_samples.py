@@ -8,13 +8,14 @@ from urllib.parse import unquote
 
 import pytest
 
-from console.samples import SAMPLES
+from console.samples import CAMUNDA7_SAMPLES, SAMPLES
 from embedded.setup import CHECKOUT, VENV
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 # The test environment already has what these need.
 INSTALLED = ("python", "curl")
+INSTALLABLE = [it for it in (*SAMPLES, *CAMUNDA7_SAMPLES) if it.install]
 
 
 @pytest.fixture(scope="module")
@@ -42,14 +43,14 @@ def shell(script, folder, environment, seconds):
 @pytest.mark.parametrize(
     ("sample", "installs"),
     [pytest.param(sample, False, id=sample.slug) for sample in SAMPLES if sample.slug in INSTALLED]
-    + [pytest.param(s, True, id=f"{s.slug}-installed", marks=pytest.mark.chaos) for s in SAMPLES if s.install],
+    + [pytest.param(s, True, id=f"{s.slug}-installed", marks=pytest.mark.chaos) for s in INSTALLABLE],
 )
 def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tmp_path):
     shown = {
         key: html.unescape(text) for key, text in re.findall(r'<pre id="(.*?)".*?>(.*?)</pre>', connect_page, re.S)
     }
     downloads = downloads_of(connect_page)
-    for name in ("cluster.env", "greet.bpmn"):
+    for name in ("cluster.env", "greet.bpmn", "greet_camunda7.bpmn"):
         (tmp_path / name).write_text(unquote(downloads[name]))
     for source in sample.sources:
         assert unquote(downloads[source.name]) == shown[f"file-{source.name}"]

@@ -15,6 +15,7 @@ from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console import samples
 from console.views.common import no_store, organization_page
 from console.views.credentials import CredentialScope, client_files, load_scope, show_secret_once
+from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import OperationDetail, operations_of
 from provisioning.services import access
 from tenants import selectors
@@ -94,12 +95,16 @@ def _creation(scope: CredentialScope) -> OperationDetail | None:
 def _page(request: HttpRequest, scope: CredentialScope, created: NewSecret | None = None) -> HttpResponse:
     context = _progress(scope) | client_files(scope, created)
     has_rest = bool(context["cluster"].row.endpoint_rest) and context["cluster"].is_managed
+    offered = [*samples.SAMPLES]
+    if supports(context["cluster"].situation.release, Feature.CAMUNDA7):
+        offered += samples.CAMUNDA7_SAMPLES
     context |= {
         "scope": scope,
         "is_new": _is_new(request, scope),
         "has_secret": created is not None,
         "submission": uuid4(),
         "process": samples.PROCESS,
-        "samples": [sample for sample in samples.SAMPLES if has_rest or not sample.needs_rest],
+        "camunda7_process": samples.CAMUNDA7_PROCESS,
+        "samples": [sample for sample in offered if has_rest or not sample.needs_rest],
     }
     return render(request, "console/connect.html", context)

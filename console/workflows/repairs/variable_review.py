@@ -82,8 +82,10 @@ class VariableReview:
         return [it for change in self.changes for it in change["variables"] if it["old_value"] is not None]
 
     def _is_plain(self, members: Json, shown: Json) -> bool:
-        """A constant for one instance needs no preview, unless it replaces a value that the page has not shown."""
+        """A constant for one instance needs no preview, unless it replaces a type, or a value that was not shown."""
         if self.preview["instance_count"] > 1 or "expressions" in members:
+            return False
+        if any("lost_type" in it for it in self._list_old_values()):
             return False
         is_new = not self._list_old_values() and not self.problem_count
         # A page of the previous release lacks the field.

@@ -37,7 +37,14 @@ if TYPE_CHECKING:
     from flowplane_engine.core.commands.deployments import Model
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.previews.schemas import CalledModel, DeploymentPreview, FileLinks, FilePreview, ModelPreview, ModelProblem
+    from flowplane_engine.previews.schemas import (
+        CalledModel,
+        DeploymentPreview,
+        FileLinks,
+        FilePreview,
+        ModelPreview,
+        ModelProblem,
+    )
 
 # These hold for a whole preview, so that its response and its page stay of a usable size.
 _MAX_CHANGED_LINES: Final = 2000

@@ -19,13 +19,14 @@ class VariableChange(msgspec.Struct):
     expected_version: str | None = None
 
 
-class ChangedValue(msgspec.Struct):
+class ChangedValue(msgspec.Struct, omit_defaults=True):
     """One variable before and after, as JSON."""
 
     name: str
     old_value: str | None
     new_value: str | None
     is_cut_off: bool
+    lost_type: str = ""
 
 
 class ChangePreview(msgspec.Struct):

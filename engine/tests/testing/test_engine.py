@@ -17,6 +17,7 @@ from flowplane_engine.pytest_plugin.driver import EngineDriver
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 from tests.languages.bpmn.build import end, loop, process, start, task
+from tests.node.camunda7.client import REVIEW, model
 from tests.node.process import ROOT
 from tests.testing.models import VARIABLES, write_models
 
@@ -141,3 +142,12 @@ def test_purges_and_the_exit_leave_no_files(tmp_path):
             node.send_signal(signal.SIGINT)
 
     assert (node.returncode, list(tmp_path.iterdir())) == (0, [])
+
+
+def test_a_deployment_names_its_dialect(flowplane, tmp_path):
+    file = tmp_path / "review.bpmn"
+    file.write_bytes(model("review-order", REVIEW))
+    assert "OTHER_PRODUCT" in str(flowplane.deploy(file))
+    assert "OTHER_PRODUCT" not in str(flowplane.deploy(file, dialect="camunda7"))
+    flowplane.start("review-order")
+    assert [it["candidateGroups"] for it in flowplane.search("user-tasks")] == [["sales"]]

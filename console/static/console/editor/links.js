@@ -32,7 +32,7 @@ window.connectLinks = (modeler, isCamunda7) => {
   const showWorker = (step) => {
     const type = step && (isCamunda7 ? step.topic : findExtension(step, "zeebe:TaskDefinition")?.type);
     byId("worker").hidden = !type || /^(=|[$#]\{|io\.camunda:http-json:)/.test(type);
-    byId("worker").firstElementChild.search = new URLSearchParams({ type: type ?? "" });
+    byId("worker").firstElementChild.search = new URLSearchParams({ type: type ?? "", ...(isCamunda7 && { dialect: "camunda7" }) });
   };
 
   const show = () => {

@@ -50,13 +50,22 @@ def find_type_changes(
         after = before
         if given is not None:
             after = given.get(name, "")
-        elif before.startswith("Object:") and bytes(open_scopes.read_fields(scope)[name])[:1] != bytes(raw)[:1]:
-            after = ""
+        elif before.startswith("Object:"):
+            old = bytes(open_scopes.read_fields(scope)[name])
+            if not keeps_type(old, bytes(raw), before):
+                after = ""
         if after and not _must_be_stored(bytes(raw), after):
             after = ""
         if after != before:
             changes[name] = after
     return changes
+
+
+def keeps_type(old: bytes, new: bytes, type_name: str) -> bool:
+    """Return whether a stored type stays when a value is replaced by one without a type."""
+    if type_name.startswith("Object:"):
+        return old[:1] == new[:1]
+    return fits_type(new, type_name)
 
 
 def _must_be_stored(value: bytes, type_name: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.languages.juel import type_of
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page, PageQuery
@@ -35,7 +36,9 @@ SELECT e.key, e.parent AS parent_key, s.element_id, s.name AS element_name, s.ki
 FROM elements e CROSS JOIN steps s ON s.id = e.step WHERE e.key = ?"""
 _VARIABLE: Final = f"""
 SELECT v.name, v.value, v.size, v.size > {MAX_VALUE_BYTES} AS is_cut_off, v.changed_at, v.scope AS scope_key,
-    v.scope != v.instance AS is_local, s.element_id, s.name AS element_name, e.ended_at IS NULL AS is_open
+    v.scope != v.instance AS is_local, s.element_id, s.name AS element_name, e.ended_at IS NULL AS is_open,
+    (SELECT type FROM variable_types y WHERE (y.instance, y.scope, y.name) = (v.instance, v.scope, v.name)) AS type,
+    s.definition IN camunda7_models AS is_camunda7
 FROM variables v CROSS JOIN elements e ON e.key = v.scope CROSS JOIN steps s ON s.id = e.step WHERE v.rowid = ?"""
 # The rows of an instance's timeline.
 STEPS: Final = "FROM elements CROSS JOIN steps ON id = step WHERE instance = ? AND parent NOT NULL AND role != 'hidden'"
@@ -108,7 +111,12 @@ def _read_timeline(request: ViewRequest, page: PageQuery) -> Page[schemas.Elemen
 def _read_variables(request: ViewRequest, page: PageQuery) -> Page[schemas.Variable]:
     listing = Listing("variables", ("scope", "rowid"))
     listing.require("instance = ?", request.key)
-    return listing.read(request.database, page, _VARIABLE)
+    found: Page[Any] = listing.read(request.database, page, _VARIABLE)
+    for variable in found["items"]:
+        stored_type = variable.pop("type")
+        if variable.pop("is_camunda7") or stored_type:
+            variable["type"] = stored_type or type_of(variable["value"].encode())
+    return found
 
 
 def describe_path(rows: Iterable[Any]) -> tuple[dict[str, schemas.InstanceElement], list[str]]:

@@ -238,6 +238,7 @@ class Variable(TypedDict):
     element_id: str
     element_name: str
     is_open: bool
+    type: NotRequired[Annotated[str, about("Camunda 7's type, such as `Long` or `Object:java.util.ArrayList`.")]]
 
 
 class InstanceElement(TypedDict):
@@ -341,6 +342,7 @@ class JobType(TypedDict):
     """The open jobs of a type, and its workers."""
 
     type: str
+    is_camunda7: NotRequired[bool]
     is_at_limit: NotRequired[bool]
     ready_count: int
     activated_count: int

@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 
 _MAX_JOB_TYPES: Final = 1000
 _MAX_WORKERS: Final = 20
+# One job stands for all of its type.
+_IS_TOPIC: Final = """SELECT i.definition IN camunda7_models FROM waits w CROSS JOIN instances i ON i.key = w.instance
+WHERE w.kind = 'job' AND w.name = ? LIMIT 1"""
 _JOB_STATES: Final = ("ready", "activated", "retrying", "blocked")
 _MESSAGE_STATES: Final = ("buffered", "received", "late", "unmatched")
 _INCIDENT: Final = f"""
@@ -134,5 +137,7 @@ def list_job_types(request: ViewRequest) -> schemas.JobTypes:
         item["oldest_ready_at"] = convert("oldest_ready_at", found.get("ready", (0, None))[1])
         if name in request.view.follower.progress.at_limit:
             item["is_at_limit"] = True
+        if database.execute(_IS_TOPIC, (name,)).fetchone() == (1,):
+            item["is_camunda7"] = True
         items.append(item | {"workers": read_rows(database, _WORKERS, (request.now - PRESENCE_MS, name))})
     return {"items": items}

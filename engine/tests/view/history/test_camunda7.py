@@ -39,3 +39,12 @@ def test_a_step_shows_its_settings_and_the_error_that_ended_its_path():
     assert [(it["name"], it["value"]) for it in step["variables"]["inputs"]] == [("sum", "2")]
     assert "DECLINED" in json.dumps(step)
     assert scenario.results[key] == {}
+
+
+def test_an_instance_lists_its_variables_with_their_types():
+    scenario = ViewScenario(line(external("charge")))
+    scenario.do(scenario.engine.create_instance, "process", typed({"n": (1, "Long"), "plain": 1}))
+    (instance,) = scenario.ask("instances")["items"]
+    found = scenario.ask(f"instances/{instance['key']}/variables")["items"]
+    assert {it["name"]: it["type"] for it in found} == {"n": "Long", "plain": "Integer"}
+    assert scenario.ask("job-types")["items"][0]["is_camunda7"]

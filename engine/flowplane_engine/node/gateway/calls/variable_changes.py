@@ -10,8 +10,10 @@ import msgspec
 from flowplane_engine.core.commands.modification import find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.variables.types import keeps_type
 from flowplane_engine.core.variables.values import own_json, visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
+from flowplane_engine.languages.juel import type_of
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.calls.pending_changes import submit_change, wait_for_listeners
@@ -73,6 +75,7 @@ class _Plan:
         # By the key of the scope that has the variable, and its name.
         self._old: dict[tuple[int, str], bytes] = {}
         self._new: dict[tuple[int, str], bytes] = {}
+        self._lost_types: dict[tuple[int, str], str] = {}
         self._writes: dict[int, dict[str, msgspec.Raw]] = {}
         for key in change.scope_keys:
             self._add(find_element_instance(state, key), now_ms)
@@ -86,7 +89,8 @@ class _Plan:
             new = self._new[place]
             old_text = old[:length].decode(errors="ignore") or None
             new_text = new[:length].decode(errors="ignore") or None
-            values.append(ChangedValue(place[1], old_text, new_text, max(len(old), len(new)) > length))
+            is_cut_off = max(len(old), len(new)) > length
+            values.append(ChangedValue(place[1], old_text, new_text, is_cut_off, self._lost_types[place]))
         if self._is_stale:
             return ChangePreview(self._version, values, STALE_CHANGE)
         return ChangePreview(self._version, values, self._problem)
@@ -102,6 +106,7 @@ class _Plan:
         scopes = [instance]
         if not self._change.is_local:
             scopes = list(scopes_of(instance))
+        by_key = {scope.key: scope for scope in scopes}
         stored = {scope.key: split(own_json(scope)) for scope in scopes}
         constants = {name: bytes(value) for name, value in split(self._change.variables).items()}
         for name, value in (constants | self._compute(instance, now_ms)).items():
@@ -109,6 +114,7 @@ class _Plan:
             if (holder, name) not in self._new:
                 self._old[holder, name] = bytes(stored[holder].get(name, b""))
                 self._new[holder, name] = value
+                self._lost_types[holder, name] = _find_lost_type(by_key[holder], name, self._old[holder, name], value)
                 self._writes.setdefault(instance.key, {})[name] = msgspec.Raw(value)
             elif self._new[holder, name] != value and not self._problem:
                 self._problem = f"The expression for {name!r} gives different values at the instance's incidents."
@@ -126,6 +132,17 @@ class _Plan:
         except EvaluationError as error:
             self._problem = f"The expression gives no value: {error}."
         return results
+
+
+def _find_lost_type(scope: ElementInstance, name: str, old: bytes, new: bytes) -> str:
+    """Return a variable's type if its new value would have another, which a Java worker could not cast."""
+    if not old or new in (b"", b"null"):
+        return ""
+    if stored := scope.types.get(name):
+        return "" if keeps_type(old, new, stored) else stored
+    if scope.element.process.is_camunda7 and type_of(old) not in ("Null", type_of(new)):
+        return type_of(old)
+    return ""
 
 
 def _evaluate(text: str, context: Context) -> bytes:

@@ -119,6 +119,7 @@ class ValueChange(TypedDict):
     old_value: Annotated[str | None, about("As JSON. Null if the variable is not set.")]
     new_value: Annotated[str | None, about("As JSON. Null if its expression gives no value.")]
     is_cut_off: Annotated[bool, about("One of the two is only the beginning of its value.")]
+    lost_type: NotRequired[Annotated[str, about("Its type in Camunda 7, if the new value would have another one.")]]
 
 
 class InstanceChange(TypedDict):

@@ -1,0 +1,20 @@
+import java.util.Map;
+import org.camunda.bpm.client.ExternalTaskClient;
+import org.camunda.bpm.client.interceptor.auth.BasicAuthProvider;
+
+public class WorkerCamunda7 {
+  public static void main(String[] args) {
+    var login = new BasicAuthProvider(System.getenv("ZEEBE_CLIENT_ID"), System.getenv("ZEEBE_CLIENT_SECRET"));
+    var client = ExternalTaskClient.create()
+        .baseUrl(System.getenv("ZEEBE_REST_ADDRESS") + "/engine-rest")
+        .addInterceptor(login)
+        .asyncResponseTimeout(20_000)
+        .build();
+
+    client.subscribe("JOB_TYPE").handler((task, service) -> {
+      // Do the work here, and pass the variables to set. To fail the task, call service.handleFailure.
+      System.out.println(task.getId() + " " + task.getBusinessKey());
+      service.complete(task, Map.of());
+    }).open();
+  }
+}

@@ -1,0 +1,116 @@
+// Converts between Camunda 7's typed variables and a script's values.
+import { types } from "node:util";
+import { Variables } from "camunda-external-task-client-js";
+
+// The common methods of Spin, in which Camunda 7 gives a Json variable to a script.
+export class JsonNode {
+  #value;
+
+  constructor(value) { this.#value = value; }
+
+  #require(type) {
+    if (typeof this.#value !== type) throw new TypeError(`The JSON value is not a ${type}.`);
+    return this.#value;
+  }
+
+  prop(name, ...values) {
+    if (values.length) {
+      this.#value[name] = JSON.parse(writeJson(values[0]));
+      return this;
+    }
+    if (!this.hasProp(name)) throw new TypeError(`The JSON value has no property ${name}.`);
+    return new JsonNode(this.#value[name]);
+  }
+
+  hasProp(name) { return Object.hasOwn(this.#value ?? {}, name); }
+  elements() { return this.#value.map((item) => new JsonNode(item)); }
+  isNull() { return this.#value === null; }
+  value() { return this.#value; }
+  stringValue() { return this.#require("string"); }
+  numberValue() { return this.#require("number"); }
+  boolValue() { return this.#require("boolean"); }
+  toJSON() { return this.#value; }
+  toString() { return JSON.stringify(this.#value); }
+}
+
+// Refuses what JSON.stringify would drop or change, and the whole numbers that JavaScript may have rounded.
+function writeJson(value) {
+  return JSON.stringify(value ?? null, (_, part) => {
+    if (typeof part === "number" && !(Math.abs(part) <= Number.MAX_SAFE_INTEGER)) {
+      throw new RangeError(`The number ${part} is not exact in JavaScript.`);
+    }
+    if (typeof part === "function" || types.isMap(part) || types.isSet(part) || types.isPromise(part)) {
+      throw new TypeError("A variable cannot hold a function, a Map, a Set or a Promise.");
+    }
+    return part;
+  });
+}
+
+function fitsNumber(value, type) {
+  const limit = { Short: 2 ** 15, Long: 2 ** 63 }[type];
+  return typeof value === "number" && (type === "Double" || (Number.isInteger(value) && Math.abs(value) < limit));
+}
+
+export class TaskVariables {
+  #fetched;
+  #values = new Map();
+  // A script can change a list or an object in place, so its JSON is compared afterwards.
+  #jsonWhenRead = new Map();
+  #classes = new Map();
+
+  constructor(fetched) {
+    this.#fetched = new Map(Object.entries(fetched));
+    this.names = [...this.#fetched.keys()];
+  }
+
+  has(name) { return this.#values.has(name) || this.#fetched.has(name); }
+
+  get(name) {
+    if (!this.#values.has(name) && this.#fetched.has(name)) {
+      const value = this.#read(this.#fetched.get(name));
+      this.#jsonWhenRead.set(name, writeJson(value));
+      this.#values.set(name, value);
+    }
+    return this.#values.get(name) ?? null;
+  }
+
+  set(name, value) {
+    this.#values.set(name, value ?? null);
+    this.#jsonWhenRead.delete(name);
+  }
+
+  listChanges() {
+    const changes = new Variables();
+    for (const [name, value] of this.#values) {
+      const json = writeJson(value);
+      if (json !== this.#jsonWhenRead.get(name)) this.#write(changes, name, value, json);
+    }
+    return changes;
+  }
+
+  #read({ type, value, valueInfo }) {
+    if (value === null) return null;
+    if (type === "Date") return new Date(value);
+    if (type === "Json") return new JsonNode(JSON.parse(value));
+    if (type !== "Object") return value;
+    const parsed = JSON.parse(value);
+    this.#classes.set(parsed, valueInfo.objectTypeName);
+    return parsed;
+  }
+
+  #write(changes, name, value, json) {
+    const formerType = this.#fetched.get(name)?.type;
+    if (fitsNumber(value, formerType)) {
+      changes.setTyped(name, { type: formerType, value });
+    } else if (value === null || typeof value !== "object") {
+      changes.set(name, value);
+    } else if (types.isDate(value)) {
+      changes.set(name, new Date(value));
+    } else if (value instanceof JsonNode) {
+      changes.setTyped(name, { type: "json", value: json });
+    } else {
+      const objectTypeName = this.#classes.get(value) ?? (Array.isArray(value) ? "java.util.ArrayList" : "java.util.LinkedHashMap");
+      changes.setTyped(name, { type: "object", value: json, valueInfo: { objectTypeName, serializationDataFormat: "application/json" } });
+    }
+  }
+}

@@ -1,0 +1,81 @@
+"""Takes Camunda 7 models through the migration report, /engine-rest and the console."""
+
+import json
+from base64 import b64encode
+
+import requests
+
+from tests.camunda7_models import BEAN, EXTERNAL, SUMMARY, check_report, write_process, write_project
+
+
+def report_on_marked_models(customer, cluster_id, text):
+    view = f"/clusters/{cluster_id}/view"
+    customer.page(f"{view}/migration-report")
+    for model in (write_process(text, BEAN.format(text)), write_process(text, EXTERNAL.format(text)), f"<{text}"):
+        assert customer.upload(f"{view}/migration-report", (f"{text}.bpmn", model.encode()), "files") == 200
+        file = {"name": f"{text}.bpmn", "content_base64": b64encode(model.encode()).decode()}
+        body = {"files": [file], "dialect": "detect", "separately": True}
+        assert text in str(customer.api("POST", f"{view}/deployments?dry_run=true", body))
+        assert customer.request("POST", f"{view}/deployments", body).status_code == 400
+
+
+def run_marked_model(customer, cluster_id, variables, text):
+    """Work with HTTP Basic. The instance ends and has no incident, because the canary test counts both."""
+    view = f"/clusters/{cluster_id}/view"
+
+    def post(path, status, password=variables["ZEEBE_CLIENT_SECRET"], **content):
+        url = f"{variables['ZEEBE_REST_ADDRESS'].rstrip('/')}/engine-rest/{path}"
+        login = variables["ZEEBE_CLIENT_ID"], password
+        response = requests.post(url, auth=login, verify=variables["REQUESTS_CA_BUNDLE"], timeout=60, **content)
+        assert response.status_code == status, response.text
+        return response
+
+    def fetch():
+        topics = [{"topicName": text, "lockDuration": 600_000}]
+        poll = {"workerId": text, "maxTasks": 1, "asyncResponseTimeout": 30_000, "topics": topics}
+        (task,) = post("external-task/fetchAndLock", 200, json=poll).json()
+        return f"external-task/{task['id']}"
+
+    # The node passes a password on to Flowplane, which must not store a wrong one either.
+    post("external-task", 401, password=text, json={})
+    for step, status in ((BEAN, 400), (EXTERNAL, 200)):
+        files = {text: (f"{text}.bpmn", write_process(text, step.format(text)))}
+        assert text in post("deployment/create", status, files=files, data={"deployment-name": text}).text
+    typed = {text: {"type": "Object", "value": json.dumps([text]), "valueInfo": {"objectTypeName": text}}}
+    key = post(f"process-definition/key/{text}/start", 200, json={"businessKey": text, "variables": typed}).json()["id"]
+    failure = {"workerId": text, "errorMessage": text, "errorDetails": text, "retries": 1, "retryTimeout": 0}
+    post(f"{fetch()}/failure", 204, json=failure)
+    post(f"{fetch()}/complete", 204, json={"workerId": text, "variables": typed})
+    # This read also waits for the history, which the pages below show.
+    (ended,) = post("history/process-instance", 200, json={"processInstanceBusinessKey": text}).json()
+    assert ended["state"] == "COMPLETED"
+    assert f"Object:{text}" in customer.page(f"{view}/instances/{key}")
+    assert customer.api("GET", f"{view}/instances/{key}/variables")["items"][0]["type"] == f"Object:{text}"
+    assert text in customer.page(f"{view}/worker-code?type={text}&dialect=camunda7")
+
+
+def report_in_browser(ada, cluster_id, checker, folder):
+    page = ada.page
+    ada.open(f"/clusters/{cluster_id}/view/deploy")
+    page.get_by_role("link", name="migration report").click()
+    page.get_by_label("Choose folder").set_input_files(write_project(folder / "project"))
+    page.locator("#report-download:visible, #refusal:visible").wait_for(timeout=120_000)
+    shown = page.locator("#report").inner_text()
+    assert all(it in shown for it in (SUMMARY, "<b>größe.BPMN", "Charge <i>")), shown
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Download report").click()
+    check_report(json.loads(download.value.path().read_bytes()))
+    page.get_by_label("Choose files").set_input_files(sorted((folder / "project/a").glob("[ce]*")))
+    page.get_by_text("2 refused, 1 with warnings, 0 ready.").wait_for()
+    checker.check()
+
+
+def report_with_flowctl(flowctl, cluster, folder):
+    write_project(folder / "project")
+    assert flowctl(f"check {cluster} project --json", 2)["code"] == "files_refused"
+    check_report(json.loads(flowctl.printed))
+    assert "0 refused, 0 with warnings, 2 ready." in flowctl(f"check {cluster} project/a/bound.bpmn project/p99")
+    # Without a dialect, this file would be read as Camunda 8.
+    (file,) = flowctl(f"deploy {cluster} project/z --dry-run --json")["files"]
+    assert file["models"][0]["is_camunda7"]
+    assert file["models"][0]["latest_version"] is None
