@@ -32,7 +32,7 @@ _WARNINGS = {
     WarningCode.NEEDS_RUNTIME: "an inbound connector that the engine does not run",
     WarningCode.CONNECTORS_OFF: "a REST connector or inbound webhook while the cluster's connectors are off",
     WarningCode.CONNECTOR_SETTING: "a setting with which such a connector cannot run",
-    WarningCode.OTHER_PRODUCT: "execution settings of Camunda 7, Operaton, CIB seven, Flowable or Activiti",
+    WarningCode.OTHER_PRODUCT: "settings of Flowable or Activiti, or a file for Camunda 7 that is read as Camunda 8",
     WarningCode.UNKNOWN_SETTING: "a `zeebe:` element or attribute that this release does not know",
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
