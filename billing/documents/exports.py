@@ -6,7 +6,7 @@ import csv
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal
 from io import StringIO
@@ -36,6 +36,16 @@ class ExportRow:
 
 
 @dataclass(frozen=True, slots=True)
+class TimeInUse:
+    """From a resource's first use of a meter and size in a month to its last."""
+
+    meter: str
+    size: str
+    since: datetime
+    until: datetime
+
+
+@dataclass(frozen=True, slots=True)
 class ExportedMonth:
     """The lines of a month's invoice or, while it has none, of its statement up to `until`."""
 
@@ -51,6 +61,20 @@ class ExportedMonth:
     tags: Mapping[str, Mapping[str, str]] | None = None
     # The invoice and the credit notes whose totals the rows must reach. Without any, they add up to the net amount.
     documents: Sequence[Invoice] = ()
+    # By resource id.
+    times_in_use: Mapping[str, Sequence[TimeInUse]] = field(default_factory=dict)
+
+    def find_own_period(self, row: ExportRow) -> tuple[datetime, datetime]:
+        """Return the part of a line's period in which the row's resource was in use."""
+        line = row.line
+        times = [
+            it for it in self.times_in_use.get(row.resource_id, ()) if it.since < row.until and it.until > line.since
+        ]
+        # Instances are counted and not timed, so they get the time in which the resource used anything.
+        times = [it for it in times if (it.meter, it.size) == (line.meter, line.size)] or times
+        since = min((it.since for it in times), default=line.since)
+        until = max((it.until for it in times), default=row.until)
+        return max(since, line.since), min(until, row.until)
 
     def format_table(
         self,

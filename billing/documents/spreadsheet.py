@@ -27,14 +27,15 @@ def write_spreadsheet(month: ExportedMonth) -> Download:
 
 def _describe_row(row: ExportRow, month: ExportedMonth) -> dict[str, Cell]:
     line = row.line
+    since, until = month.find_own_period(row)
     cells: dict[str, Cell] = {
         "Cluster": row.resource_name,
         "Charge": line.description,
         "Price": describe_rule(line, month.currency),
         "Amount": to_decimal(row.amount, month.currency),
         "Currency": month.currency,
-        "From (UTC)": f"{line.since.astimezone(UTC):%Y-%m-%d %H:%M:%S}",
-        "Until (UTC)": f"{row.until.astimezone(UTC):%Y-%m-%d %H:%M:%S}",
+        "From (UTC)": f"{since.astimezone(UTC):%Y-%m-%d %H:%M:%S}",
+        "Until (UTC)": f"{until.astimezone(UTC):%Y-%m-%d %H:%M:%S}",
         "Region": row.region,
         "Cluster ID": row.resource_id,
         "Invoice": month.invoice_number,

@@ -9,7 +9,7 @@ from decimal import Decimal
 from billing.enums import ChargeKind, Meter
 from billing.pricing.money import format_money
 from billing.pricing.rating import Charge, PriceList, Tier
-from billing.pricing.usage import UNITS
+from billing.pricing.usage import MONTH_HOURS, UNITS
 
 METER_TITLES = {
     Meter.RUNNING_TIME: "Running time",
@@ -96,4 +96,5 @@ def describe_tiers(meter: Meter, tiers: tuple[Tier, ...], currency: str) -> str:
     if len(tiers) > 1 and not tiers[0].price:
         allowance = describe_quantity(meter, tiers[1].above * UNITS[meter].quantity)
         words[:2] = f"{allowance} a month included", describe_tier(meter, replace(tiers[1], above=0), currency)
-    return ", then ".join(words)
+    # A price list uses the unit that people compare. An invoice keeps the one that its quantities have.
+    return ", then ".join(words).replace(f"per {MONTH_HOURS} GiB-hours", "per GiB a month")

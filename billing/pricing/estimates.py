@@ -10,10 +10,8 @@ from billing.enums import Meter
 from billing.pricing.descriptions import PriceRule, describe_coupon, describe_prices
 from billing.pricing.periods import Period
 from billing.pricing.rating import Charge, PriceList, Terms, rate
-from billing.pricing.usage import Usage
+from billing.pricing.usage import MONTH_HOURS, Usage
 
-# The average month, so that a price does not depend on the month in which it is shown.
-MONTH_HOURS = 730
 _ANY_RESOURCE = UUID(int=0)
 
 

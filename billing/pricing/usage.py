@@ -18,6 +18,8 @@ class PricingUnit:
     quantity: int
 
 
+# The average month, so that a price does not depend on the month in which it is shown.
+MONTH_HOURS = 730
 _GIB_HOUR = PricingUnit("GiB-hour", "GiB-hours", 1024 * 3600)
 UNITS = {
     Meter.RUNNING_TIME: PricingUnit("hour", "hours", 3600),

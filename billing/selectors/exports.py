@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from billing.documents.exports import ExportedMonth
+from django.db.models import Max, Min, Q, Value
+from django.db.models.functions import Coalesce
+
+from billing.documents.exports import ExportedMonth, TimeInUse
 from billing.enums import InvoiceKind
-from billing.models import Invoice
+from billing.models import Invoice, UsageSpan
 from billing.pricing.periods import Period
 from billing.selectors.accounts import load_buyers, load_seller
 from billing.selectors.months import load_months
@@ -33,7 +36,23 @@ def export_month(actor: Actor, month: str = "", *, with_tags: bool = False, as_i
         lines=billed.lines,
         tags=billed.tags if with_tags else None,
         documents=[*filter(None, [invoice]), *_list_credit_notes(organization_id, period)] if as_invoiced else (),
+        times_in_use=_load_times_in_use(organization_id, period),
     )
+
+
+def _load_times_in_use(organization_id: UUID, period: Period) -> dict[str, list[TimeInUse]]:
+    spans = UsageSpan.objects.for_organization(organization_id).filter(
+        Q(until=None) | Q(until__gt=period.since), since__lt=period.until
+    )
+    rows = spans.values("resource", "meter", "size").annotate(
+        first=Min("since"), last=Max(Coalesce("until", Value(period.until)))
+    )
+    times: dict[str, list[TimeInUse]] = {}
+    for row in rows:
+        times.setdefault(str(row["resource"]), []).append(
+            TimeInUse(row["meter"], row["size"], row["first"], row["last"])
+        )
+    return times
 
 
 def _list_credit_notes(organization_id: UUID, period: Period) -> list[Invoice]:

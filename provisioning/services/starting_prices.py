@@ -5,8 +5,8 @@ from __future__ import annotations
 from billing.enums import Meter
 from billing.models import Price, PriceBook
 from billing.plans import FREE, TEAM
-from billing.pricing.estimates import MONTH_HOURS
 from billing.pricing.rating import Tier
+from billing.pricing.usage import MONTH_HOURS
 from billing.services.prices.price_books import publish_book
 from tenants.actor import SYSTEM
 

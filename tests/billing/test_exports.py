@@ -1,8 +1,10 @@
 """A month's charges as a plain table and in the columns of FOCUS."""
 
 import csv
+import re
 from datetime import timedelta
 from decimal import Decimal
+from html import unescape
 from io import StringIO
 
 import pytest
@@ -17,6 +19,7 @@ from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tests.billing.invoice_rows import FINAL_AT, make_invoice, make_taxing_seller, make_usage
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_resource, make_span
+from tests.console.pages import page, text_of
 
 pytestmark = pytest.mark.django_db
 
@@ -145,3 +148,19 @@ def test_a_developer_gets_no_export(bob, browser):
 )
 def test_text_never_starts_a_formula_and_numbers_stay_numbers(cell, written):
     assert format_csv(["Cell"], [{"Cell": cell}]) == f"Cell\r\n{written}\r\n"
+
+
+def test_a_row_has_the_period_of_its_own_cluster(alice, browser):
+    give_every_kind_of_charge(alice.organization)
+    created = NOVEMBER.since + timedelta(days=2, hours=15, minutes=43)
+    make_span(make_resource(alice.organization, "brief"), created, created + timedelta(days=1))
+    make_span(make_resource(alice.organization, "lasting"), NOVEMBER.previous.since)
+    invoice = make_invoice(alice.organization)
+    session = browser(alice)
+
+    (link,) = re.findall(r'href="([^"]+export\.csv[^"]+)"', text_of(session, page("invoice", invoice.pk)))
+    rows = read_table(session.get(unescape(link)))
+
+    periods = {row["Cluster"]: (row["From (UTC)"], row["Until (UTC)"]) for row in rows}
+    assert periods["brief"] == ("2026-11-03 15:43:00", "2026-11-04 15:43:00")
+    assert periods["lasting"] == ("2026-11-01 00:00:00", "2026-12-01 00:00:00")

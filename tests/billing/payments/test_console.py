@@ -19,8 +19,9 @@ def post(client, name):
 
 def test_without_stripe_the_page_shows_the_cost_centre(alice, browser):
     BillingAccount.objects.create(organization=alice.organization, currency="EUR", reference="CC-4711")
-    issue(alice)
+    invoice = issue(alice)
     warn()
+    assert "Left to pay</dt><dd>Nothing" in text_of(browser(alice), page("invoice", invoice.pk))
     text = text_of(browser(alice), page("billing_payment"))
     assert (text.count("CC-4711"), "Allocated" in text, "Add card" in text) == (2, True, False)
     assert "takes no payments" in post(browser(alice), "billing_card")
