@@ -55,17 +55,17 @@ def list_urls(site: admin.AdminSite) -> list[URLPattern]:
     ]
 
 
-def list_links(request: HttpRequest, row: Any) -> list[tuple[str, str]]:
-    """Return the title and address of what this operator can do to an organization, a cluster or a credential."""
+def list_links(request: HttpRequest, row: Any) -> list[tuple[str, str, bool]]:
+    """Return what this operator can do to a row: the title, the address, and whether it is destructive."""
     roles = operator_of(request).operator_roles
     pages = [
-        (action.title, f"action_{action.key}")
+        (action.title, f"action_{action.key}", action.is_destructive)
         for action in ACTIONS
         if isinstance(row, action.model) and action.is_relevant(row) and not roles.isdisjoint(action.roles)
     ]
     if isinstance(row, Organization) and OperatorRole.SUPPORT in roles and row.support_until and find_grant(row.pk):
-        pages.append(("Use support access", "tenants_organization_support_access"))
-    return [(title, reverse(f"admin:{name}", args=[row.pk])) for title, name in pages]
+        pages.append(("Use support access", "tenants_organization_support_access", False))
+    return [(title, reverse(f"admin:{name}", args=[row.pk]), is_destructive) for title, name, is_destructive in pages]
 
 
 def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAction) -> HttpResponse:

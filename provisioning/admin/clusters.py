@@ -136,6 +136,9 @@ def _match_word(word: str) -> Q:
     if word.startswith(('"', "'")) and word[0] == word[-1]:
         word = unescape_string_literal(word)
     by_name = Q(name__icontains=word) | Q(organization__in=Organization.objects.filter(name__icontains=word))
+    if "@" in word:
+        members = Membership.objects.filter(user__email__icontains=word)
+        by_name |= Q(organization__in=members.values("organization"))
     if "=" in word:
         by_name |= Q(tags__contains=dict([word.split("=", 1)]))
     return by_name | Q(id__contains=word.lower()) if set(word) <= {*hexdigits, "-"} else by_name

@@ -28,8 +28,10 @@ def overview() -> dict[str, Any]:
     """Return the context of the first page."""
     survey, regions = load_survey(), list(selectors.regions())
     add_rooms(regions, survey)
+    sections = sorted((build_section(name, survey) for name in OPERATOR_ALERTS), key=lambda it: not it.is_urgent)
     return {
-        "sections": sorted((build_section(name, survey) for name in OPERATOR_ALERTS), key=lambda it: not it.is_urgent),
+        "sections": sections,
+        "passed": [it for it in sections if not it.count],
         "cluster_count": sum(region.cluster_count for region in regions),
         "regions": [(region, status.region_badges(region, survey.regions.get(region.pk, {}))) for region in regions],
         "stale_installation": Installation.objects.exclude(stale_since=None).first(),

@@ -18,7 +18,7 @@ from django.utils.timesince import timesince
 from common.errors import ControlPlaneError
 from provisioning.domain.placement import format_minute
 from provisioning.domain.releases import MANAGED_PATTERN, version_order
-from provisioning.models import FleetUpgrade, Release, WaveMember
+from provisioning.models import Cluster, FleetUpgrade, Release, WaveMember
 from provisioning.policy.waves import REHEARSAL, FleetState, MemberStatus
 from provisioning.services.maintenance.waves.controls import CONTROLS, FleetControl, control_upgrade
 from provisioning.services.maintenance.waves.planning import NUMBERS, URGENT_HELP, FleetResult, start_upgrade
@@ -30,6 +30,12 @@ from tenants.auth.operators import may_write, operator_of, require_writer
 from tenants.typed_numbers import WholeNumberField
 
 _PAGES = "provisioning_fleetupgrade"
+_NAMES_PER_WAVE = 5
+_NUMBER_LABELS = {
+    "notice_days": "Notice in days",
+    "observe_minutes": "Observation in minutes",
+    "max_parallel": "Upgrades at a time",
+}
 _TONES: dict[str, str] = {FleetState.STOPPED: "bad", FleetState.PAUSED: "warning", FleetState.COMPLETED: "good"}
 
 
@@ -49,7 +55,9 @@ class FleetUpgradeForm(ReasonForm):
         fields["release"].choices = [(it.pk, it.pk) for it in releases if it.is_offered]
         fields["from_release"].choices = [("", "Any earlier release"), *((it.pk, it.pk) for it in releases[1:])]
         for name, (low, high, text) in NUMBERS.items():
-            fields[name] = WholeNumberField(min_value=low, max_value=high, required=False, help_text=text)
+            fields[name] = WholeNumberField(
+                label=_NUMBER_LABELS[name], min_value=low, max_value=high, required=False, help_text=text
+            )
 
 
 def describe_upgrade(row: FleetUpgrade) -> dict[str, Any]:
@@ -66,6 +74,21 @@ def describe_upgrade(row: FleetUpgrade) -> dict[str, Any]:
         }
         lines.append(wave | extras)
     return {"upgrade": row, "waves": lines, "badge": badge(row.get_state_display(), _TONES.get(row.state, "neutral"))}
+
+
+def _describe_preview(result: FleetResult) -> dict[str, Any]:
+    context = describe_upgrade(result.upgrade)
+    for wave in context["waves"]:
+        keys = [it.cluster_id for it in result.members if it.wave == wave["number"]]
+        named = Cluster.objects.filter(pk__in=keys[:_NAMES_PER_WAVE])
+        wave["names"] = list(named.order_by("name").values_list("name", "organization__name"))
+        wave["unnamed"] = len(keys[_NAMES_PER_WAVE:])
+    return context | {
+        "is_unstarted": result.upgrade._state.adding,
+        "warnings": result.warnings,
+        "notes": [it for it in result.notes if it not in result.warnings],
+        "confirmation": CONFIRMATION_FIELD,
+    }
 
 
 def describe_with_controls(request: HttpRequest, row: FleetUpgrade | None) -> dict[str, Any]:
@@ -131,10 +154,7 @@ class FleetUpgradeAdmin(OperatorAdmin):
                         request, " ".join([f"“{result.upgrade}” is {result.upgrade.state}.", *result.notes])
                     )
                     return redirect(page_of(result.upgrade))
-                context |= describe_upgrade(result.upgrade) | {
-                    "notes": result.notes,
-                    "confirmation": CONFIRMATION_FIELD,
-                }
+                context |= _describe_preview(result)
         context |= self.admin_site.each_context(request) | {"form": form, "opts": self.opts}
         return TemplateResponse(request, "admin/provisioning/fleetupgrade/ask.html", context)
 

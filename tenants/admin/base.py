@@ -28,7 +28,7 @@ from django.template.response import TemplateResponse
 from common.errors import ControlPlaneError
 from tenants import audit
 from tenants.admin.display import page_of
-from tenants.admin.forms import CommaListField
+from tenants.admin.forms import CommaListField, reword_labels
 from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
 from tenants.admin.lists import LookaheadPaginator
 from tenants.auth.operators import may_write, require_writer
@@ -142,6 +142,11 @@ class OperatorAdmin(ModelAdmin):
             row = self.get_object(request, unquote(object_id)) if object_id else None
             title = f"{'Change' if row else 'Add'} {self.opts.verbose_name}"
             return self.show_impact(request, unconfirmed.impact, title=title, row=row)
+
+    def render_change_form(self, request: HttpRequest, context: dict[str, Any], *args: Any, **kwargs: Any) -> Any:
+        """Replace Django's stock labels."""
+        reword_labels(context["adminform"].form)
+        return super().render_change_form(request, context, *args, **kwargs)
 
     def render_delete_form(self, request: HttpRequest, context: dict[str, Any]) -> HttpResponse:
         """Add the impact to Django's confirmation."""

@@ -1,4 +1,4 @@
-"""Fields that several forms of the operator site share."""
+"""Fields and labels that several forms of the operator site share."""
 
 from __future__ import annotations
 
@@ -6,9 +6,32 @@ from typing import Any
 
 from django import forms
 from django.contrib.postgres.forms import SimpleArrayField
+from django.utils.text import capfirst
 
 from tenants.models import all_operator_roles
 from tenants.naming import MAX_REASON_LENGTH
+
+# How people write the words in the names of columns.
+_SPELLINGS = {
+    **{word: word.upper() for word in ("id", "url", "cpu", "vat", "iban", "bic")},
+    "grpc": "gRPC",
+    "mib": "in MiB",
+}
+
+
+def reword_labels(form: forms.ModelForm[Any]) -> None:
+    """Word the labels that Django derives from a model as the console does: "ID" for "Id:"."""
+    form.label_suffix = ""
+    for bound in form:
+        bound.label = _reword(str(bound.label))
+    # Read-only rows take their labels from here. The admin builds the form's class for each request.
+    labels = {it.name: _reword(str(it.verbose_name)) for it in form.instance._meta.fields}
+    form._meta.labels = {**labels, **(form._meta.labels or {})}
+
+
+def _reword(label: str) -> str:
+    words = (label[:1].lower() + label[1:]).removeprefix("is ").split()
+    return str(capfirst(" ".join(_SPELLINGS.get(word, word) for word in words)))
 
 
 class ReasonForm(forms.Form):

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from django.contrib import admin
 from django.db import connection
 from django.test.utils import CaptureQueriesContext
+from django.urls import reverse
 
 from config.web.operator_tabs import TABS
 from provisioning import services
@@ -73,3 +76,14 @@ def test_upgrades_lists_releases_and_who_is_behind_upgrading_or_rolled_back(site
     region.failing = {"backup"}
     reconcile_now(cluster, 6)
     assert counts() == (["Failed or rolled back", "Behind their channel"], [CURRENT_RELEASE])
+
+
+def test_an_address_leads_from_a_calm_overview_to_a_cluster_and_its_actions(site, alice, orders):
+    overview = site.get(reverse("admin:index")).text
+    assert (" checks pass</summary>" in overview, "<strong>0</strong>" in overview) == (True, False)
+    for address, expected in ((alice.user.email.upper(), [orders]), ("stranger@example.org", [])):
+        found = site.get(reverse("admin:provisioning_cluster_changelist"), {"q": address})
+        assert list(found.context["cl"].result_list) == expected
+    text = site.get(reverse("admin:provisioning_cluster_change", args=[orders.pk])).text
+    assert re.findall(r'"destructive"><a [^>]+>([^<]+)', text) == ["Suspend cluster", "Revoke all credentials"]
+    assert (">ID</label>" in text, ":</label>" in text) == (True, False)

@@ -6,12 +6,15 @@ from html import unescape
 from unittest.mock import Mock
 
 import pytest
+from django.urls import reverse
 
 from config.web.openapi import OPERATOR_API as API
 from provisioning import executor, services
 from provisioning.backends.kubernetes.checks import image_checks
+from provisioning.domain.placement import format_minute
 from provisioning.errors import InvalidSpec
 from provisioning.models import Channel, FleetUpgrade, Region, Release
+from provisioning.services.maintenance.waves import planning
 from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.releases import release_checks
 from tenants.models import AuditEvent
@@ -19,6 +22,7 @@ from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.operator_site.operators import token_client
 from tests.operator_site.pages import add, change, page
 from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import create_healthy
 
 pytestmark = pytest.mark.django_db
 
@@ -94,3 +98,14 @@ def test_a_refused_image_check_shows_its_cause_until_an_operator_overrides_it(si
     assert "unverified_releases" in AuditEvent.objects.get(action="operator.region.changed").changes
     release_checks.verify_due()
     assert (api.delete.call_count, release_checks.has_due()) == (1, False)
+
+
+def test_the_preview_of_a_start_has_names_dates_and_a_warning(site, alice, orders, monkeypatch):
+    create_healthy(alice, cluster_request(name="tills", stage="prod"))
+    monkeypatch.setattr(planning, "database_now", lambda: datetime(2080, 1, 2, tzinfo=UTC))
+    text = site.post(reverse("admin:provisioning_fleetupgrade_start"), START | {"observe_minutes": 60}).text
+    assert ("Not started" in text, "Current wave" in text, "<div>tills " in text) == (True, False, True)
+    assert 'class="note waits"><strong>A completed upgrade' in text
+    assert f"is upgraded on {format_minute(datetime(2080, 1, 9, tzinfo=UTC))}" in text
+    # Two waves are observed for an hour each, and the second gets a reminder a day ahead.
+    assert f"ends on {format_minute(datetime(2080, 1, 10, 2, tzinfo=UTC))}" in text

@@ -46,6 +46,7 @@ class OperatorAction:
         roles: any one of them allows it.
         is_relevant: whether the target's page gets a button.
         released_action: its name in audit events, if an earlier release has fixed that.
+        is_destructive: it stops a customer's work or cannot be undone, so pages set it apart.
     """
 
     model: type[Cluster | Region | Organization | Credential | User]
@@ -58,6 +59,7 @@ class OperatorAction:
     roles: tuple[OperatorRole, ...] = (OperatorRole.SUPPORT, OperatorRole.FLEET)
     arguments: tuple[ActionArgument, ...] = ()
     released_action: str = ""
+    is_destructive: bool = False
 
     @property
     def target(self) -> str:
@@ -124,6 +126,7 @@ ACTIONS = (
         "suspend",
         suspensions.suspend_organization,
         title="Suspend organization",
+        is_destructive=True,
         sentence="suspended the organization",
         description="Its clusters stop and keep their data, and its credentials stop working. Members can still read "
         "and pay. Its owner and admins cannot create another organization.",
@@ -143,6 +146,7 @@ ACTIONS = (
         "revoke-credentials",
         revocations.revoke_of_organization,
         title="Revoke all credentials",
+        is_destructive=True,
         sentence="revoked all credentials of the organization",
         description=f"Its API credentials and those of its clusters are revoked permanently. {_NEW_TOKENS}",
         is_relevant=lambda _row: True,
@@ -152,6 +156,7 @@ ACTIONS = (
         "close",
         closures.close_organization,
         title="Close organization",
+        is_destructive=True,
         sentence="asked to close the organization",
         description="Its clusters stop. After an undo window they are deleted with their backups, even if protected.",
         is_relevant=lambda row: not row.closes_at,
@@ -172,6 +177,7 @@ ACTIONS = (
         "close",
         closures.close_account,
         title="Close account",
+        is_destructive=True,
         sentence="asked to close the account",
         description="The user loses access to their organizations. After an undo window, the account is deleted.",
         is_relevant=lambda row: not row.closes_at and not row.is_staff,
@@ -224,6 +230,7 @@ ACTIONS = (
         "suspend",
         suspensions.suspend_cluster,
         title="Suspend cluster",
+        is_destructive=True,
         sentence="suspended the cluster",
         description="The engine stops and keeps its data. The team cannot resume, restore, copy or delete the cluster.",
         is_relevant=lambda row: not row.suspension_reason,
@@ -242,6 +249,7 @@ ACTIONS = (
         "revoke-credentials",
         revocations.revoke_of_cluster,
         title="Revoke all credentials",
+        is_destructive=True,
         sentence="revoked all credentials of the cluster",
         description=f"Its credentials are revoked permanently. {_NEW_TOKENS}",
         is_relevant=lambda row: not row.deleted_at,
@@ -273,6 +281,7 @@ ACTIONS = (
         "continue",
         data_loss.continue_after_loss,
         title="Continue without the lost data",
+        is_destructive=True,
         sentence="gave up the lost data of the cluster",
         description="The cluster serves again from the data that its other nodes still have. Later work is lost, jobs "
         "may run again, and the history gets a gap. That cannot be undone, so first try to bring the disks back, and "
@@ -310,6 +319,7 @@ ACTIONS = (
         "declare-lost",
         lost_regions.declare_lost,
         title="Declare region lost",
+        is_destructive=True,
         sentence="declared the loss of the region",
         description="Its clusters are recovered in other regions, and lose what they had not archived. That cannot be "
         "undone, so first check that clients cannot reach them either. Teams get a public service notice and a mail.",
@@ -331,6 +341,7 @@ ACTIONS = (
         "revoke",
         revocations.revoke_one,
         title="Revoke credential",
+        is_destructive=True,
         sentence="revoked the credential",
         description="This is permanent. "
         f"Revoking a cluster credential also affects the cluster’s engine. {_NEW_TOKENS}",

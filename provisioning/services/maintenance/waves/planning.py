@@ -16,10 +16,11 @@ from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from common.errors import Conflict, InvalidRequest
 from provisioning import selectors as read
 from provisioning.domain.enums import BackupState
+from provisioning.domain.placement import format_minute
 from provisioning.domain.releases import version_order
 from provisioning.models import Backup, Cluster, FleetUpgrade, MaintenanceWindow, Release, WaveMember
 from provisioning.policy import waves
-from provisioning.policy.maintenance import MAX_PER_REGION, NOTICE
+from provisioning.policy.maintenance import GRACE, MAX_PER_REGION, NOTICE, REMINDER
 from provisioning.services import stale_database
 from provisioning.services.maintenance.due import lock_starts
 from provisioning.services.maintenance.kinds import is_serving
@@ -47,10 +48,15 @@ NUMBERS = {
 
 @dataclass(frozen=True, slots=True)
 class FleetResult:
-    """A fleet upgrade after a request, or as a dry run would leave it. `notes` say what its waves do not show."""
+    """A fleet upgrade after a request, or as a dry run would leave it. `notes` say what its waves do not show.
+
+    `warnings` are the notes about what cannot be undone. Only a start has `members`.
+    """
 
     upgrade: FleetUpgrade
     notes: list[str] = field(default_factory=list)
+    warnings: Sequence[str] = ()
+    members: Sequence[WaveMember] = ()
 
 
 def start_upgrade(*, actor: Actor, release: str, reason: str, is_dry_run: bool = False, **options: Any) -> FleetResult:
@@ -127,17 +133,34 @@ def _start(actor: Actor, upgrade: FleetUpgrade, is_dry_run: bool) -> FleetResult
         notes.append(
             "No healthy cluster has “Get new releases first” selected, so a cluster of the lowest stage goes first."
         )
+    warnings = []
     if final := sorted({it.release for it in candidates} - set(release.downgrades_to)):
-        notes.append(f"A completed upgrade from {', '.join(final)} cannot be rolled back.")
+        warnings.append(f"A completed upgrade from {', '.join(final)} cannot be rolled back.")
+    notes += warnings
     notes.append(f"Organizations that get a mail: {len({it.organization for it in candidates})}.")
     upgrade.created_at = database_now()
+    notes.append(_describe_dates(upgrade))
     if not is_dry_run:
         upgrade.save(force_insert=True)
         WaveMember.objects.bulk_create(members)
         names = ("release", "from_release", "reason", "is_urgent", *NUMBERS)
         changes = {name: (None, getattr(upgrade, name)) for name in names}
         audit.record(actor, action="operator.fleetupgrade.started", target=upgrade, changes=changes)
-    return FleetResult(upgrade, notes)
+    return FleetResult(upgrade, notes, warnings, members)
+
+
+def _describe_dates(upgrade: FleetUpgrade) -> str:
+    """Add up the times that the schedule prescribes. A wave gets its dates only when the one before it has passed."""
+    notice = timedelta(days=upgrade.notice_days)
+    numbers = [it["number"] for it in upgrade.waves if it["number"] != waves.REHEARSAL]
+    observation = sum(map(upgrade.observation_of, numbers), timedelta())
+    first = upgrade.created_at + notice
+    last = first + observation + min(REMINDER, notice) * (len(numbers) - 1)
+    text = f"At the earliest, the first cluster is upgraded on {format_minute(first)}, "
+    text += f"and the last wave ends on {format_minute(last)}."
+    if upgrade.is_urgent:
+        return text
+    return f"{text} The teams’ windows and postponements can add {(GRACE * len(numbers)).days} days."
 
 
 def _select_clusters(release: Release, source: str) -> tuple[QuerySet[Cluster], list[str]]:
