@@ -17,13 +17,17 @@ from tenants.actor import Actor
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """A link in the tabs or in a menu. On a phone, a tab that `is_folded` moves into the menu “More”."""
+    """A link in the tabs or in a menu. On a phone, a tab that `is_folded` moves into the menu “More”.
+
+    A link with several `pages` is shown as a menu of these.
+    """
 
     title: str
     url: str
     is_current: bool = False
     is_folded: bool = False
     count_url: str = ""
+    pages: tuple[Link, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,17 +77,18 @@ class Navigation:
             if (pages := self.offered_pages(tab))
         ]
 
-    def lower_rows(self) -> tuple[list[Link], list[Link]]:
-        """Return the current tab's sections, and the current section's pages."""
+    def second_row(self) -> list[Link]:
+        """Return the current tab's sections, each with its pages."""
         if (current := self.find_current()) is None:
-            return [], []
+            return []
         sections: dict[str, list[NavPage]] = {}
         for page in self.offered_pages(next(tab for tab in self.table if current in tab.pages)):
             sections.setdefault(page.section or page.title, []).append(page)
-        return (
-            [Link(title, self.url(pages[0]), current in pages) for title, pages in sections.items()],
-            [Link(page.title, self.url(page), page is current) for page in sections.get(current.section, ())],
-        )
+        row = []
+        for title, pages in sections.items():
+            links = tuple(Link(page.title, self.url(page), page is current) for page in pages)
+            row.append(Link(title, links[0].url, current in pages, pages=links))
+        return row
 
     def _is_offered(self, page: NavPage) -> bool:
         if isinstance(page.needs, Change):
@@ -105,13 +110,12 @@ def page_tabs(request: HttpRequest, actor: Actor, cluster: ClusterDetail | None)
         shown, owner = Navigation(CLUSTER_TABS, request, actor, cluster), "the cluster"
     elif shown.find_current() is None:
         shown, owner = Navigation(ORGANIZATION_TABS, request, actor), "the organization"
-    tabs, (tab_pages, section_pages) = shown.tabs(), shown.lower_rows()
+    tabs = shown.tabs()
     return {
         "label": f"Pages of {owner}",
         "tabs": tabs,
         "folded_tabs": [tab for tab in tabs if tab.is_folded],
-        "tab_pages": tab_pages,
-        "section_pages": section_pages,
+        "tab_pages": shown.second_row(),
     }
 
 

@@ -14,7 +14,7 @@ from tenants.roles import Permission
 
 @dataclass(frozen=True, slots=True)
 class NavPage:
-    """A link in a tab's second row. Pages of one `section` share a link there, and get a third row.
+    """A link in a tab's second row. Pages of one `section` share a menu there.
 
     It is current for URL names that begin with its own, or with one of `also`. The longest beginning wins, and then
     the `query`. The finder shows it as `finder` or by its title, and also knows it by its `keywords`.

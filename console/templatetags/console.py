@@ -59,7 +59,6 @@ register.filter(release_direction)
 register.filter("audited", audited_changes_of)
 register.filter("audit_sentence", sentence_for)
 register.filter("figures", figures_of)
-register.filter(buttons.leading)
 register.filter("mebibytes", format_mebibytes)
 register.filter("money", format_money)
 register.filter("days", format_days)
@@ -185,6 +184,7 @@ def field(context: template.Context, bound: BoundField) -> dict[str, Any]:
     return {
         "bound": bound,
         "offers": context.get("size_offers"),
+        "folds_sizes": context.get("folds_sizes"),
         "sizes": [
             (option, option.choice_label.size) for option in options if isinstance(option.choice_label, SizeLabel)
         ],

@@ -52,6 +52,7 @@ class Feature(Enum):
     JOB_LIMITS = auto()
     TASK_SEARCH = auto()  # task lists have filters and columns, and a counter announces new work
     PERFORMANCE = auto()  # it sums up durations, and sorts and filters instances by them
+    VARIABLE_SEARCH = auto()  # an instance's variables can be searched by name
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
 
@@ -131,6 +132,7 @@ TABLE = (
             Feature.JOB_LIMITS,
             Feature.TASK_SEARCH,
             Feature.PERFORMANCE,
+            Feature.VARIABLE_SEARCH,
             Feature.FORM_RULES,
             Feature.CHECKED_VARIABLES,
         ),

@@ -286,7 +286,8 @@ def _operation_detail(
             # Skipped steps do not count towards progress.
             [None if step.state is StepState.SKIPPED else baselines.get(step.kind) for step in steps],
             finished=finished,
-            step_seconds=running_seconds,
+            # Time in the queue is no progress.
+            step_seconds=running_seconds if current else 0.0,
         ),
         waits_for=word(_waits_for(row, current)),
         spec_generation=row.spec_generation,

@@ -17,9 +17,10 @@ from tests.provisioning.rows import make_healthy
 
 
 def rows_in(html):
-    """Return each row's links as address, mark of the current one, and title."""
-    rows = re.findall(r'<nav class="(?:tabs|tab-pages)".*?(?:</nav>|<details)', html, re.DOTALL)
-    return [re.findall(r'href="([^"]+)"( aria-current="\w+")?>([^<]*\w)', row) for row in rows]
+    """Return each row's links as address, mark of the current one, and title. A menu has no address."""
+    rows = re.findall(r'<nav class="(?:tabs|tab-pages)".*?(?:</nav>|<details class="menu right")', html, re.DOTALL)
+    assert len(rows) <= 2
+    return [re.findall(r'(?:href="([^"]+)"|<summary)( aria-current="\w+")?>([^<]*\w)', row) for row in rows]
 
 
 def test_each_page_marks_its_place_in_every_row(browser, alice, orders):
@@ -59,7 +60,7 @@ def test_no_link_leads_to_a_refusal(browser, acorn, orders, role):
         seen.add(url := pending.pop())
         response = session.get(url)
         assert response.status_code not in (403, 404), url
-        pending |= {unescape(link[0]) for row in rows_in(response.text) for link in row} - seen
+        pending |= {unescape(link[0]) for row in rows_in(response.text) for link in row if link[0]} - seen
     assert page("cluster_size", orders.row.pk) in seen
 
 

@@ -7,6 +7,8 @@ def run_and_remove_sample(ada, cluster_id, checker):
     page, view = ada.page, f"/clusters/{cluster_id}/view"
     ada.open(f"{view}/sample")
     page.get_by_role("button", name="Run the sample").click()
+    expect(page.locator("#next-step")).to_have_text("Open order A-1007")
+    ada.open(f"/clusters/{cluster_id}")
     expect(page.locator("#view-main")).to_contain_text("The carrier does not answer")
     ada.open(f"{view}/attention")
     page.locator("li", has_text="flowplane-sample-paid").get_by_role("link", name="Publish").click()

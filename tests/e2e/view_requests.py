@@ -89,6 +89,7 @@ CONSOLE_PAGES = (
     "repairs/new/cancel?process={process_id}",
     "repairs/new/cancel?variable=order.customer%3D{variable}&key={instance_key}",
     "attention?message={request_text}",
+    "instances/{instance_key}?search={request_text}",
     "repairs/new/set_variables?instance={instance_key}&name=order&scope_key={instance_key}",
 )
 QUESTIONS = (
@@ -117,6 +118,7 @@ QUESTIONS = (
     "processes/{process_id}/performance.csv?table=slowest",
     "processes/{process_id}/performance-settings",
     "instances/{instance_key}/variables",
+    "instances/{instance_key}/variables?search={request_text}",
     "incidents?process={process_id}&instance={instance_key}",
     "jobs?type={job_type}&worker={worker_name}",
     "instances?message={request_text}",

@@ -139,17 +139,11 @@ class BrowserUser:
         self.page.get_by_label("Name").fill(name)
         expect(self.page.locator("#preview")).to_contain_text("Start the engine")
 
-    def submit_cluster(self) -> str:
-        """Create the previewed cluster, wait on the Connect page for its first credential, and return its id."""
-        self._press("Create cluster")
-        expect(self.page.locator("#first-env-file")).to_be_visible(timeout=PHASE_TIMEOUT_MILLISECONDS)
-        return self.page.url.split("/")[-2]
-
     def create_cluster(self) -> str:
-        """Create the previewed cluster, open its overview and return its id."""
-        cluster_id = self.submit_cluster()
-        self.open(f"/clusters/{cluster_id}")
-        return cluster_id
+        """Create the previewed cluster, which opens its overview, and return its id."""
+        self._press("Create cluster")
+        expect(self.page.locator("#live[data-phase]")).to_be_visible()
+        return self.page.url.rpartition("/")[2]
 
     def wait_for_phase(self, phase: str) -> None:
         """Wait until the cluster page shows the phase, without reloading it."""
@@ -157,8 +151,10 @@ class BrowserUser:
 
     def create_credential(self, name: str) -> str:
         """Create a credential from the cluster page and return its environment file."""
-        for link in ("Manage", "Credentials"):
-            self.page.locator("nav.tabs").get_by_role("link", name=link, exact=True).click()
+        self.page.locator("nav.tabs").get_by_role("link", name="Manage", exact=True).click()
+        pages = self.page.locator("nav.tab-pages")
+        pages.get_by_text("Connect and credentials").click()
+        pages.get_by_role("link", name="Credentials", exact=True).click()
         self.page.get_by_label("Name").fill(name)
         self._press("Create credential")
         return self.page.locator("#env-file").inner_text()

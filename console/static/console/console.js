@@ -110,7 +110,7 @@
     field?.querySelector(".hint")?.removeAttribute("hidden");
   });
 
-  for (const tab of document.querySelectorAll(":is(.tabs:not(.inner), .tab-pages) > [aria-current]")) {
+  for (const tab of document.querySelectorAll(".tabs:not(.inner) > [aria-current], .tab-pages a[aria-current]")) {
     tab.parentElement.scrollLeft = tab.offsetLeft - (tab.parentElement.clientWidth - tab.offsetWidth) / 2;
     // The tab's address names the organization. After a redirect, the address that people copy must name it too.
     if (tab.pathname === location.pathname && !location.search) history.replaceState(null, "", tab.href + location.hash);

@@ -3,11 +3,11 @@
   const announcer = document.getElementById("announcer");
   const stale = document.getElementById("stale");
 
-  // A swap would clear a text selection and close a menu.
+  // A swap would clear a text selection or a search that is being typed, and close a menu.
   const isInUse = (element) => {
     const selection = getSelection();
     const isSelected = !selection.isCollapsed && selection.getRangeAt(0).intersectsNode(element);
-    return isSelected || element.querySelector(".menu[open]") !== null;
+    return isSelected || element.querySelector(".menu[open], [role=search]:focus-within") !== null;
   };
 
   // A switch with data-pause stops the polling within the element that it names.

@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
-from uuid import UUID, uuid4
+from uuid import UUID
 
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
@@ -22,7 +22,6 @@ from console.forms import ClusterForm, ClusterSettingsForm, CopySource, Deletion
 from console.labels import condition_rows
 from console.nodes import node_table
 from console.views.cluster.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
-from console.views.cluster.connect import lead_to_first_credential
 from console.views.common import (
     call_service,
     offer_sizes,
@@ -40,7 +39,6 @@ from provisioning.selectors.quota import cluster_quota
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
-from tenants.selectors import last_used_credential
 from tenants.tags import (
     build_tag_filters,
 )
@@ -107,10 +105,11 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
         if "foresee" in request.POST:
             preview = call_service(form, partial(services.preview, create))
         elif operation := call_service(form, create):
-            return lead_to_first_credential(request, operation.cluster_id)
+            return redirect("console:cluster", operation.cluster_id)
     context = {"form": form, "backup": backup, "point": point, "preview": preview}
     sizes = offer_sizes(actor, form)
-    offers = {"size_offers": sizes, "quota": sizes.quota if sizes else cluster_quota(actor)}
+    quota = sizes.quota if sizes else cluster_quota(actor)
+    offers = {"size_offers": sizes, "quota": quota, "folds_sizes": not quota.used}
     return render(request, "console/cluster_new.html", context | offers, status=status_of(form))
 
 
@@ -146,7 +145,7 @@ def cluster_live(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
     try:
         return _live_fragment(request, cluster_id=cluster_id)
     except NotFound:
-        messages.info(request, "The cluster has been deleted, including its engine and data.")
+        messages.info(request, "The cluster has been deleted, or you no longer have access to it.")
         return HttpResponse(status=404, headers={"HX-Redirect": reverse("console:clusters")})
 
 
@@ -289,22 +288,9 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),
-        "offers_credential": latest is not None and _needs_first_credential(actor, detail, latest),
-        "submission": uuid4(),
         "buttons": buttons.for_cluster(detail, actor),
         "former_engine_buttons": buttons.for_former_engine(detail, actor),
     }
-
-
-def _needs_first_credential(actor: Actor, detail: ClusterDetail, latest: OperationDetail) -> bool:
-    """Return whether a new cluster is ready for a client, and has no credential that this user could create."""
-    return (
-        latest.kind is OperationKind.CREATE
-        and detail.is_available
-        and Permission.CREDENTIALS_WRITE in actor.permissions
-        and policy.change_refusal(policy.Change.GRANT_ACCESS, detail.situation) is None
-        and last_used_credential(actor, detail.row.audience_id) is None
-    )
 
 
 def poll_seconds(operation: OperationDetail | None) -> int:

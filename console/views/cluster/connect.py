@@ -26,17 +26,6 @@ from tenants.roles import Permission
 from tenants.services import NewSecret
 
 FIRST_CREDENTIAL_NAME = "first steps"
-# The session names the cluster that the user has just created, until its first credential is requested.
-_NEW_CLUSTER_KEY = "new_cluster"
-
-
-def lead_to_first_credential(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
-    """Redirect to a new cluster's Connect page, which will request the first credential by itself.
-
-    The env file needs the endpoint, which comes later. A secret that was created now would have to be kept until then.
-    """
-    request.session[_NEW_CLUSTER_KEY] = str(cluster_id)
-    return redirect("console:cluster_connect", cluster_id)
 
 
 @require_http_methods(["GET", "POST"])
@@ -47,8 +36,6 @@ def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespons
     scope = load_scope(actor, cluster_id)
     if request.method == "GET":
         return _page(request, scope)
-    if _is_new(request, scope):
-        del request.session[_NEW_CLUSTER_KEY]
     try:
         return show_secret_once(request, scope, partial(_create, scope, cluster_id), partial(_page, request, scope))
     except (NotFound, NotPermitted):
@@ -66,10 +53,6 @@ def connect_live(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRe
     if "starting" in request.GET and context["cluster"].row.endpoint_grpc:
         return HttpResponse(headers={"HX-Refresh": "true"})
     return render(request, "console/connect/progress.html", context)
-
-
-def _is_new(request: HttpRequest, scope: CredentialScope) -> bool:
-    return bool(request.session.get(_NEW_CLUSTER_KEY) == str(scope.cluster_id))
 
 
 def _create(scope: CredentialScope, cluster_id: UUID) -> NewSecret:
@@ -100,7 +83,6 @@ def _page(request: HttpRequest, scope: CredentialScope, created: NewSecret | Non
         offered += samples.CAMUNDA7_SAMPLES
     context |= {
         "scope": scope,
-        "is_new": _is_new(request, scope),
         "has_secret": created is not None,
         "submission": uuid4(),
         "process": samples.PROCESS,

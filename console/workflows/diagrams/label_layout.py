@@ -65,6 +65,7 @@ class LabelLayout:
         boxes = [find_bounds(it["box"]) for it in shapes]
         cell = max(120, *((it.right - it.left + it.bottom - it.top) / 24 for it in (*boxes, *pieces)))
         self._solids, self._strokes = _Space(cell), _Space(cell)
+        self._names = _Space(cell)
         self._strokes.take(pieces)
         for shape, box in zip(shapes, boxes, strict=True):
             self._solids.take(list_symbol_bounds(shape))
@@ -89,9 +90,14 @@ class LabelLayout:
         """Return the lines of one of the diagram's shapes or edges. A model may draw an element twice."""
         return self._lines.get(id(element), [])
 
+    def covers_name(self, *rectangles: Rectangle) -> bool:
+        """Return whether something that is drawn there would cover a name."""
+        return not self._names.is_free(rectangles)
+
     def _keep(self, element: Json, lines: list[TextLine]) -> None:
         self._lines[id(element)] = lines
         self._solids.take(it.bounds for it in lines)
+        self._names.take(it.bounds for it in lines)
 
     def _write_within(self, shape: Json) -> list[TextLine]:
         box, lines = find_bounds(shape["box"]), []

@@ -8,8 +8,8 @@ from math import ceil
 from typing import NamedTuple
 
 from console.workflows.diagrams.label_layout import LabelLayout
-from console.workflows.diagrams.shapes import Stroke, draw_edge, draw_shape, is_area, is_step
-from console.workflows.diagrams.typesetting import TextLine
+from console.workflows.diagrams.shapes import Stroke, draw_edge, draw_shape, find_bounds, is_area, is_step
+from console.workflows.diagrams.typesetting import Rectangle, TextLine, measure_text
 from console.workflows.page import Json
 from console.workflows.plots import find_unit
 from console.workflows.words import count_of
@@ -95,6 +95,7 @@ def draw_picture(
         part = PicturePart(shape["id"], draw_shape(shape), labels.find_lines(shape), title=shape["name"])
         if is_step(shape) and shape["id"] in counts:
             _add_counts(part, shape, counts, unit)
+            _uncover_names(part, shape, labels, dots=ceil(counts[shape["id"]]["open_count"] / unit))
             part.url = link(shape["id"]) if link else ""
         elif taken_flows is not None and is_step(shape):
             part.style = "later"
@@ -150,6 +151,31 @@ def _add_counts(part: PicturePart, shape: Json, counts: Mapping[str, Json], unit
         part.incidents = TextLine(box["x"] + box["width"], box["y"], str(incidents) if incidents < 100 else "99+")
 
 
+def _uncover_names(part: PicturePart, shape: Json, labels: LabelLayout, dots: int) -> None:
+    """Where a pile or its count would cover a name, show only the count, at a free corner of the shape."""
+    if part.count is None:
+        return
+    count = part.count
+    box = find_bounds(shape["box"])
+    width = measure_text(count.text, count.size)
+
+    def bounds_at(x: float, y: float) -> Rectangle:
+        return Rectangle(x, y - count.size, x + width, y)
+
+    pile = Rectangle(box.left + 4, count.y - min(dots, _PILE_ROWS) * _DOT_PITCH, count.x, count.y)
+    if not labels.covers_name(pile, bounds_at(count.x, count.y)):
+        return
+    # A diamond leaves the corners of its box empty.
+    inset = 10 if shape["kind"].endswith("Gateway") else -2
+    left = box.left + inset - width
+    corners = ((pile.left, count.y), (left, box.top + count.size), (box.right - inset, box.bottom), (left, box.bottom))
+    for x, y in corners:
+        if not labels.covers_name(bounds_at(x, y)):
+            part.pile = ""
+            part.count = TextLine(round(x), round(y), count.text)
+            return
+
+
 def _frame(diagram: Json, parts: list[PicturePart], unit: int) -> Picture:
     corners = [point for edge in diagram["edges"] for point in edge["points"]]
     for it in (line.bounds for part in parts for line in part.lines):
@@ -157,6 +183,7 @@ def _frame(diagram: Json, parts: list[PicturePart], unit: int) -> Picture:
     for box in (shape["box"] for shape in diagram["shapes"]):
         corners += [(box["x"], box["y"] - _TOP_MARGIN), (box["x"] + box["width"] + _MARGIN, box["y"] + box["height"])]
     corners += [(it.time.x + side, it.time.y) for it in parts if it.time for side in (0, it.time_width)]
+    corners += [(it.count.x, it.count.y) for it in parts if it.count and not it.pile]
     xs, ys = zip(*corners, strict=True)
     left, top = min(xs) - _MARGIN, min(ys) - _MARGIN
     width, height = max(xs) + _MARGIN - left, max(ys) + _MARGIN - top

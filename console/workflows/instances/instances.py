@@ -26,8 +26,11 @@ from console.workflows.instances.timeline import draw_timeline
 from console.workflows.manual_actions.waiting_steps import list_waiting_steps
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.values import present_value
+from provisioning.domain.releases import Feature
 
 _TIMELINE_LENGTH = "200"
+# More variables than these get a search field.
+_FEW_VARIABLES = 10
 _KEPT_FILTERS = (
     "started",
     "started_after",
@@ -92,8 +95,8 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
         cursor = f"{step['key']}_0"
     if cursor:
         timeline = page.query("instances", key, "timeline", cursor=cursor, limit=_TIMELINE_LENGTH)
-    if query.get("variables") and variables:
-        variables = page.query("instances", key, "variables", cursor=query["variables"])
+    if variables:
+        variables = _select_variables(page, key, variables)
     listed = {element["element_id"] for element in timeline["items"]}
     timeline |= draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now())
     interventions = shown.get("interventions", [])
@@ -129,6 +132,16 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
     if endpoint:
         allow_connection(response, endpoint)
     return response
+
+
+def _select_variables(page: ViewPage, key: int, first_page: Json) -> Json:
+    can_search = page.can_use(Feature.VARIABLE_SEARCH)
+    search = page.request.GET.get("search", "").strip() if can_search else ""
+    cursor = page.request.GET.get("variables")
+    found = first_page
+    if search or cursor:
+        found = page.query("instances", key, "variables", cursor=cursor, search=search)
+    return found | {"search": search, "offers_search": can_search and len(first_page["items"]) > _FEW_VARIABLES}
 
 
 def _render_list(page: ViewPage, template: str, context: Json, form: InstanceFilterForm) -> HttpResponse:

@@ -27,7 +27,7 @@ def test_a_valid_form_creates_a_cluster_and_shows_it(
 ) -> None:
     response = browser(alice).post(page("cluster_new"), form_data, follow=True)
     row = clusters(alice).get(name="payments")
-    assert response.redirect_chain == [(page("cluster_connect", row.pk), 302)]
+    assert response.redirect_chain == [(page("cluster", row.pk), 302)]
     text = response.client.get(page("cluster", row.pk)).content.decode()
     assert "Creating" in text
     assert "Stage: </span>Development<" in text

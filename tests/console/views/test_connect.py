@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from urllib.parse import unquote
 
@@ -31,7 +30,7 @@ def ready(orders):
 
 def test_a_new_cluster_offers_its_first_credential_and_shows_the_secret_once(browser, alice, ready) -> None:
     session, url = browser(alice), page("cluster_connect", ready)
-    assert OFFER in text_of(session, page("cluster_live", ready))
+    assert url in text_of(session, page("cluster_live", ready))
     assert OFFER in text_of(session, url)
     response = session.post(url, {"_submission": "1"})
     assert response.headers["Cache-Control"] == "no-store"
@@ -47,20 +46,15 @@ def test_a_new_cluster_offers_its_first_credential_and_shows_the_secret_once(bro
     assert secret not in str([row.get_decoded() for row in Session.objects.all()]) + str(session.cookies)
 
 
-def test_only_the_creators_page_asks_for_the_first_credential_by_itself(browser, alice, bob, form_data) -> None:
-    session, asking = browser(alice), 'id="creating-credential"'
-    url = session.post(page("cluster_new"), form_data)["Location"]
+def test_the_creator_gets_a_credential_only_by_asking_for_it(browser, alice, form_data) -> None:
+    session = browser(alice)
+    url = session.post(page("cluster_new"), form_data)["Location"] + "/connect"
     waiting = text_of(session, url)
-    assert ("Start the engine" in waiting, asking in waiting) == (True, False)
+    assert ("Start the engine" in waiting, OFFER in waiting) == (True, False)
     Cluster.objects.update(endpoint_grpc="payments.nowhere.example:26500")
-    assert (asking in text_of(session, url), asking in text_of(browser(bob), url)) == (True, False)
-    values = json.loads(re.search(f"{asking}[^>]*hx-vals='(.*?)'", text_of(session, url))[1])
-    assert "fps_" in session.post(url, values).text
-    assert "cannot be shown again" in session.post(url, values, follow=True).text
-    access.revoke_credential(
-        actor=alice.actor, cluster_id=Cluster.objects.get().pk, credential_id=Credential.objects.get().pk
-    )
-    assert asking not in text_of(session, url)
+    text = text_of(session, url)
+    assert (OFFER in text, f'hx-post="{url}"' in text) == (True, False)
+    assert not Credential.objects.exists()
 
 
 def test_the_page_waits_for_the_endpoint(browser, alice, orders) -> None:

@@ -73,3 +73,12 @@ def test_flows_and_hidden_elements_are_marked_and_linked():
     }
     html = render_to_string("console/workflows/parts/picture.html", {"picture": picture, "live": ""})
     assert "<title>inner\n&lt;b&gt;No&lt;/b&gt;\nWarning</title>" in html
+
+
+@pytest.mark.parametrize("kind", ["exclusiveGateway", "parallelGateway"])
+@pytest.mark.parametrize("tokens", [3, 50, 1025])
+def test_the_tokens_at_a_gateway_leave_its_name_readable(kind, tokens):
+    diagram = {"shapes": [shape("large", kind, "Large order?", 100, 100, 50, 50)], "edges": []}
+    (part,) = draw_picture(diagram, {"large": {"open_count": tokens, "incident_count": 0}}).parts
+    assert (part.count.text, part.pile) == (f"{tokens:,}", "")
+    assert part.count.y - part.count.size >= max(it.bounds.bottom for it in part.lines)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
-from flowplane_engine.protocol.types import Page, PageQuery
+from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
@@ -55,6 +55,12 @@ SELECT s.element_id, count(*) FROM {INCIDENTS_BELOW.format("?")}
 route = Router[ViewRequest]()
 
 
+class InstanceVariableQuery(PageQuery, kw_only=True):
+    """Which of an instance's variables are wanted."""
+
+    search: Annotated[str, about("A part of the name, in upper or lower case.", blank=True, since="1.8.0")] = ""
+
+
 @route("GET", "instances/{instance_key}")
 def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
@@ -87,10 +93,10 @@ def list_timeline(request: ViewRequest, query: PageQuery) -> Page[schemas.Elemen
 
 
 @route("GET", "instances/{instance_key}/variables", needs=Scope.READ_VARIABLES)
-def list_variables(request: ViewRequest, query: PageQuery) -> Page[schemas.Variable]:
+def list_variables(request: ViewRequest, query: InstanceVariableQuery) -> Page[schemas.Variable]:
     """List an instance's variables."""
     find_instance(request)
-    return _read_variables(request, query)
+    return _read_variables(request, query, query.search)
 
 
 def find_instance(request: ViewRequest) -> schemas.Instance:
@@ -108,9 +114,11 @@ def _read_timeline(request: ViewRequest, page: PageQuery) -> Page[schemas.Elemen
     return listing.read(request.database, page, ELEMENT)
 
 
-def _read_variables(request: ViewRequest, page: PageQuery) -> Page[schemas.Variable]:
+def _read_variables(request: ViewRequest, page: PageQuery, search: str = "") -> Page[schemas.Variable]:
     listing = Listing("variables", ("scope", "rowid"))
     listing.require("instance = ?", request.key)
+    if search:
+        listing.require("contains_text(name, ?)", search)
     found: Page[Any] = listing.read(request.database, page, _VARIABLE)
     for variable in found["items"]:
         stored_type = variable.pop("type")
