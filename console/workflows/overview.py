@@ -37,8 +37,13 @@ def overview(page: ViewPage) -> HttpResponse:
     stalls = _add_links(page, answer["stalls"]["items"][:_MAX_STALLS])
     series = answer["by_minute"]
     charts = plot_activity(series, HistoryGaps(page.freshness), reader_zone(page.request))
+    is_empty = not answer["processes"]["items"] and not stalls and answer["view"]["state"] == "current"
+    may_run_sample = page.may_run and Permission.MODELS_WRITE in page.actor.permissions
     context = {
         "overview": answer,
+        "is_empty": is_empty,
+        # The next step takes the place of three plots of zeros.
+        "leads_to_sample": is_empty and may_run_sample and chosen == _HOUR and not any(series["started"]),
         "charts": charts,
         "ranges": ranges,
         "range": chosen,

@@ -41,6 +41,10 @@ def test_the_main_buttons_lead_from_the_sample_to_its_task(browser, alice, order
     view_engine.serve(make_healthy(orders.row))
     user = browser(alice)
     assert "Connect an app" not in main_links(text_of(user, page("cluster", orders.row.pk)))
+    url = page("view_overview", orders.row.pk)
+    wait_for(lambda: "Your cluster is ready" in text_of(user, url) or None, seconds=60, what="the history")
+    overview = text_of(user, url)
+    assert (overview.count("Run the sample"), "Open instances" in overview) == (1, False)
     links = main_links(user.post(page("view_sample", orders.row.pk), follow=True).text)
     assert list(links) == ["Open order A-1007"]
     assert list(main_links(text_of(user, links["Open order A-1007"]))) == ["Open task"]
