@@ -112,8 +112,12 @@ class RegionAdmin(CatalogueAdmin):
         )
 
     def is_in_use(self, row: Any) -> bool:
-        """Also count open orphans, which can only be removed through the same backend."""
-        return super().is_in_use(row) or row.orphans.filter(ended_at=None).exists()
+        """Also count open orphans and self-tests, which can only be removed through the same backend."""
+        return super().is_in_use(row) or row.orphans.filter(ended_at=None).exists() or _is_being_tested(row)
+
+    def has_delete_permission(self, request: HttpRequest, obj: Any = None) -> bool:
+        """Keep a region until its self-test has cleaned up."""
+        return super().has_delete_permission(request, obj) and not (obj and _is_being_tested(obj))
 
     def get_urls(self) -> list[URLPattern]:
         """Add the action and relocation URLs ahead of the admin's catch-all pattern."""
@@ -148,10 +152,11 @@ class RegionAdmin(CatalogueAdmin):
         return page
 
     def render_change_form(self, request: HttpRequest, context: dict[str, Any], *args: Any, **kwargs: Any) -> Any:
-        """Add an existing region's capacity."""
+        """Add an existing region's capacity, store and latest self-test."""
         if region := context["original"]:
             add_rooms([region], load_survey())
             context["store"] = describe_store(region)
+            context["self_test"] = region.self_tests.order_by("created_at").last()
         return super().render_change_form(request, context, *args, **kwargs)
 
     @admin.display(description="allotted memory")
@@ -217,6 +222,10 @@ class RegionAdmin(CatalogueAdmin):
         if region.unreachable_since is not None:
             return f"Unreachable since {format_minute(region.unreachable_since)}. {region.unreachable_reason}"
         return format_minute(region.answered_at) if region.answered_at else "Not checked yet"
+
+
+def _is_being_tested(region: Region) -> bool:
+    return region.self_tests.filter(cleanup_ended_at=None).exists()
 
 
 def _impact_of_state(before: Region, after: Region) -> Impact:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Protocol
+from typing import Any, Protocol, runtime_checkable
 from uuid import UUID
 
 from provisioning.backends.engine.client import NodeClient
@@ -59,6 +59,28 @@ class DnsRecords(Protocol):
 
     def point(self, cluster_id: UUID, host_name: str, target: str) -> None:
         """Make a host name an alias of another. An empty `target` deletes the record."""
+
+
+class RegionProbes(Protocol):
+    """The checks of a region that has chart values and namespaces. Methods raise like those of `ClusterBackend`."""
+
+    def check_values(self) -> list[str]:
+        """Return warnings about the region's values. Raises `Permanent` if no engine can start with them."""
+
+    def find_exposure(self, desired: DesiredCluster, neighbor_id: UUID, *, fencing_token: int) -> str:
+        """Return how a running cluster is exposed to other namespaces, or "". Raises `Temporary` until that is known.
+
+        This creates resources under the cluster id `neighbor_id`, which the caller must delete.
+        """
+
+
+@runtime_checkable
+class HasProbes(Protocol):
+    """A backend that offers `RegionProbes`."""
+
+    @property
+    def probes(self) -> RegionProbes:
+        """The region's own checks."""
 
 
 class ClusterBackend(Protocol):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-_NOTE = re.compile(r" ?«For operators: [^»]*»?")
+_NOTE = re.compile(r" ?«For operators: ([^»]*)»?")
 
 # A region words these errors for its operator, with settings, paths and other organizations' use. By error code.
 TEAM_TEXTS = {
@@ -33,6 +33,11 @@ def with_note(text: str, note: str) -> str:
 def without_notes(message: str) -> str:
     """Return a stored message as the team reads it."""
     return _NOTE.sub("", message)
+
+
+def with_plain_notes(message: str) -> str:
+    """Return a message that only operators read, with its notes as ordinary sentences."""
+    return _NOTE.sub(r" \1", message)
 
 
 def word_error(code: str, message: str) -> str:

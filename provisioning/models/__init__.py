@@ -18,6 +18,7 @@ from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenanc
 from provisioning.models.moves import HAS_REMAINS, Move
 from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
+from provisioning.models.self_tests import SelfTest
 from provisioning.models.sleep import SleepCalendar, SleepState
 from provisioning.models.stores import StoredFolder
 from provisioning.models.waves import FleetUpgrade, WaveMember
@@ -49,6 +50,7 @@ __all__ = [
     "Region",
     "RegionDay",
     "Release",
+    "SelfTest",
     "Size",
     "SleepCalendar",
     "SleepState",

@@ -11,7 +11,7 @@ from django.db.models import OuterRef, QuerySet, Subquery
 from billing.models import Invoice
 from billing.selectors.payments import load_payment_states
 from common.errors import InvalidRequest, NotFound
-from provisioning.models import Announcement, Cluster, FleetUpgrade, Operation, Region, WaveMember
+from provisioning.models import Announcement, Cluster, FleetUpgrade, Operation, Region, SelfTest, WaveMember
 from provisioning.selectors.clusters import with_operation
 from provisioning.selectors.operations import operations_across_organizations
 from tenants.actor import Actor
@@ -63,6 +63,12 @@ def _add_details(rows: Sequence[Any]) -> None:
         by_id[detail.id].detail = detail
 
 
+def _add_self_tests(rows: Sequence[Any]) -> None:
+    latest = {test.region_id: test for test in SelfTest.objects.filter(region__in=rows).order_by("created_at")}
+    for row in rows:
+        row.self_test = latest.get(row.pk)
+
+
 def _add_payment_states(rows: Sequence[Any]) -> None:
     states = load_payment_states(rows)
     for row in rows:
@@ -75,7 +81,7 @@ CLOSURES = OperatorList(Closure.objects.all)
 CLUSTERS = OperatorList(lambda: with_operation(Cluster.objects.live()))
 NOTICES = OperatorList(Announcement.objects.all)
 CREDENTIALS = OperatorList(Credential.objects.all)
-REGIONS = OperatorList(Region.objects.all, time_field="")
+REGIONS = OperatorList(Region.objects.all, time_field="", complete=_add_self_tests)
 OPERATIONS = OperatorList(Operation.objects.all, complete=_add_details)
 INVOICES = OperatorList(lambda: Invoice.objects.select_related("credits"), complete=_add_payment_states)
 AUDIT_EVENTS = OperatorList(AuditEvent.objects.all, time_field="at")

@@ -19,7 +19,7 @@ from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, Orp
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Move, Orphan, Region, Release, Size
+from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Move, Orphan, Region, Release, SelfTest, Size
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -162,6 +162,8 @@ def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
     remains = Move.objects.filter(Q(has_old_engine=True) | Q(due_at__gt=Now() - NEW_CLUSTER_GRACE), old_region=region)
     belongs_here = Q(deleted_at=None, region=region) | Q(pk__in=remains.values("cluster"))
     expected = set(Cluster.objects.filter(belongs_here, pk__in=found).values_list("pk", flat=True))
+    if found.keys() - expected:
+        expected |= _list_self_test_ids()
     stored = _with_known_backups(cluster_id for cluster_id, item in found.items() if set(item.parts) == {IN_STORE})
     found = {cluster_id: item for cluster_id, item in found.items() if cluster_id not in expected | stored}
     entries = {entry.cluster_id: entry for entry in _open_entries(region, OrphanKind.CLUSTER)}
@@ -191,6 +193,12 @@ def record_found(region: Region, inventory: Iterable[FoundCluster]) -> int:
     # Only the removal call may close these entries, because it also fences the cluster off permanently.
     vanished.filter(state=OrphanState.REMOVING).exclude(found=[]).update(found=[], due_at=Now())
     return created
+
+
+def _list_self_test_ids() -> set[UUID]:
+    """Return the cluster ids that self-tests clean up themselves. All regions count, because they may share a store."""
+    tests = SelfTest.objects.exclude(cleanup_ended_at__lt=Now() - NEW_CLUSTER_GRACE)
+    return {cluster_id for test in tests for cluster_id in (test.pk, test.neighbor_id)}
 
 
 def _is_unmanaged(manifest: Mapping[str, Any]) -> bool:

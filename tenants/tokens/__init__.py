@@ -4,7 +4,13 @@ Engines verify tokens offline with the public keys, so a private key gives acces
 encrypted with the installation's master key and are never shared.
 """
 
-from tenants.tokens.issuing import LAST_USE_RESOLUTION, IssuedToken, issue_token, issue_view_token
+from tenants.tokens.issuing import (
+    LAST_USE_RESOLUTION,
+    IssuedToken,
+    issue_self_test_token,
+    issue_token,
+    issue_view_token,
+)
 from tenants.tokens.keys import ALGORITHM, engine_keys, ensure_signing_key, public_jwks, rotate_signing_key
 from tenants.tokens.secret_values import (
     SECRET_PREFIX_LENGTH,
@@ -30,6 +36,7 @@ __all__ = [
     "engine_keys",
     "ensure_signing_key",
     "invitation_token",
+    "issue_self_test_token",
     "issue_token",
     "issue_view_token",
     "load_credential_actor",

@@ -225,3 +225,24 @@ def issue_view_token(actor: Actor, audience_id: UUID, identity: Collection[str] 
         "scope": " ".join([*sorted(actor.permissions & VIEW_SCOPES), *identity]),
     }
     return encode(kid, claims)
+
+
+def issue_self_test_token(audience: str) -> str:
+    """Return a short-lived token for the temporary cluster of a region's self-test, which has no credentials.
+
+    Raises:
+        Temporary: the installation has no signing key yet.
+    """
+    found = signing_keys().annotate(now=Now()).values_list("kid", "now").first()
+    if found is None:
+        raise Temporary(NO_KEY)
+    kid, now = found
+    issued_at = int(now.timestamp())
+    claims = {
+        "iss": settings.API_URL,
+        "sub": "self-test",
+        "aud": [audience],
+        "iat": issued_at,
+        "exp": issued_at + VIEW_TOKEN_SECONDS,
+    }
+    return encode(kid, claims)

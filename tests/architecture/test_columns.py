@@ -272,6 +272,7 @@ REASONS = {
     "provisioning.Cluster.suspension_reason": "written by an operator",
     "provisioning.ClusterReading.nodes": "each node's status code, log server version, and numbers on its resources",
     "provisioning.ClusterReading.logs": "lines rebuilt from the engine's event names, codes and counts; no free text",
+    "provisioning.SelfTest.results": "our own messages and the region’s, about a cluster that no team can use",
     "provisioning.KeptFigures.name": "constant defined in the code, or a month",
     "provisioning.KeptFigures.figures": "counts, sums and ids of our own rows; health of regions and stores",
     "provisioning.StoredFolder.location": "a bucket's address from the settings",

@@ -13,7 +13,7 @@ from django.urls import reverse
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.models import Cluster, ClusterReading, KeptFigures, Region, RegionDay
+from provisioning.models import Cluster, ClusterReading, KeptFigures, Region, RegionDay, SelfTest
 from provisioning.monitoring import readings
 from provisioning.monitoring.survey import keep_survey
 from tenants.admin.display import page_of
@@ -135,7 +135,7 @@ def test_a_region_shows_its_capacity_and_when_it_is_full(site, alice, region):
         assert all(part in text for part in ("2.0 GiB", "0.6 GiB", "0.2 GiB", "0.20 cores", "Full in about 11 days"))
 
 
-@pytest.mark.parametrize("model", [ClusterReading, KeptFigures, RegionDay])
+@pytest.mark.parametrize("model", [ClusterReading, KeptFigures, RegionDay, SelfTest])
 def test_a_customers_request_cannot_read_the_figures(model):
     with web_role(), pytest.raises(ProgrammingError, match="permission denied"), transaction.atomic():
         model.objects.exists()

@@ -84,7 +84,7 @@ def test_a_refused_image_check_shows_its_cause_until_an_operator_overrides_it(si
     api = Mock(now=datetime(2080, 1, 2, tzinfo=UTC))
     old = {"metadata": {"name": "old", "uid": "1", "creationTimestamp": "2080-01-01T00:00:00Z"}}
     api.get.return_value, api.apply.return_value, api.find.return_value.items = old, old, []
-    monkeypatch.setattr(image_checks, "_build", Mock())
+    monkeypatch.setattr(image_checks, "build_check", Mock())
     monkeypatch.setattr(image_checks, "find_references", lambda _objects: [])
     monkeypatch.setattr(region, "verify_releases", lambda it: image_checks.find_unverified(api, Mock(), Mock(), it))
     rows = Region.objects.filter(pk="pretend")

@@ -87,6 +87,24 @@ class FleetCredentialSchema(ResponseSchema):
     revoked_at = serializers.DateTimeField(allow_null=True)
 
 
+class SelfTestCheckSchema(ResponseSchema):
+    """The result of one check."""
+
+    check = serializers.CharField(help_text="Such as `image` or `management_port`.")
+    outcome = serializers.CharField(help_text="`passed`, `warning`, `failed`, `not_checked` or `not_applicable`.")
+    message = serializers.CharField()
+    advice = serializers.CharField(help_text="The settings to change. It may be empty unless the check has failed.")
+
+
+class SelfTestSchema(ResponseSchema):
+    """A region's latest self-test."""
+
+    id = serializers.UUIDField()
+    created_at = serializers.DateTimeField()
+    state = serializers.CharField(help_text="`queued`, `running`, `passed`, `warning` or `failed`.")
+    checks = SelfTestCheckSchema(many=True)
+
+
 class FleetRegionSchema(ResponseSchema):
     """A region."""
 
@@ -98,6 +116,7 @@ class FleetRegionSchema(ResponseSchema):
     cluster_count = serializers.IntegerField()
     max_clusters = serializers.IntegerField(allow_null=True)
     unreachable_since = serializers.DateTimeField(allow_null=True)
+    self_test = SelfTestSchema(allow_null=True)
 
 
 class FleetOperationSchema(OperationSchema):

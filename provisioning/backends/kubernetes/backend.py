@@ -25,7 +25,7 @@ from provisioning.backends.kubernetes import apply, copies, fence, reservation, 
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.checks.data_checks import require_safe_restart, require_safe_start
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
-from provisioning.backends.kubernetes.checks.preflight import check_management_port, check_region
+from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.connection import connect
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
@@ -89,6 +89,7 @@ class KubernetesBackend:
         self._repair_limit = RepairLimit()
         self._keys = system.TokenKeys(self._api)
         self.store_access = KubernetesStoreAccess(self._api, settings)
+        self.probes = KubernetesProbes(self._api, settings, lambda: self._charts)
         self.former = FormerHook.KUBERNETES_ENGINES(self._api)
 
     @property
@@ -120,8 +121,7 @@ class KubernetesBackend:
 
     def check_configuration(self) -> list[str]:
         """Return warnings about the region's values; raise `Permanent` if engines cannot start or be managed."""
-        self._settings.require_image()
-        return [*check_region(self._api, self._charts, self._settings), *check_management_port(self._api)]
+        return [*self.probes.check_values(), *self.probes.check_running_engines()]
 
     def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
         """See `ClusterBackend`."""

@@ -38,6 +38,7 @@ from provisioning.services.moves import remains
 from provisioning.services.notifications import alert_mails, notice_mails
 from provisioning.services.operator import draining, lost_regions
 from provisioning.services.releases import release_checks
+from provisioning.services.self_tests import runs as self_tests
 from provisioning.services.stores import backup_damage, store_cleanup, store_keys, store_sites, store_upkeep
 from provisioning.sql import is_unavailable
 from provisioning.workflows import task_mails
@@ -65,6 +66,7 @@ SCHEDULES_EVERY_SECONDS = 30.0
 RESTARTS_EVERY_SECONDS = 20.0
 SLEEP_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
+SELF_TESTS_EVERY_SECONDS = 10.0
 SUPPORT_EVERY_SECONDS = 300.0
 INVENTORY_EVERY_SECONDS = 60.0
 BACKUP_CHECKS_EVERY_SECONDS = 60.0
@@ -133,6 +135,8 @@ class Command(BaseCommand):
             (SLEEP_EVERY_SECONDS, BackgroundTask(sleep.run_due, is_due=sleep.has_due)),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(run_maintenance)),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(release_checks.verify_due, is_due=release_checks.has_due)),
+            (SELF_TESTS_EVERY_SECONDS, BackgroundTask(self_tests.run_queued, is_due=self_tests.has_queued)),
+            (INVENTORY_EVERY_SECONDS, BackgroundTask(self_tests.end_abandoned, is_due=self_tests.has_abandoned)),
             (SUPPORT_EVERY_SECONDS, start_for_end_of_support),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),

@@ -19,6 +19,7 @@ from provisioning.services.cluster import clusters
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from provisioning.services.operator import closures, data_loss, draining, lost_regions, revocations, suspensions
 from provisioning.services.operator.run import ActionRun, within
+from provisioning.services.self_tests import runs as self_tests
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -287,6 +288,17 @@ ACTIONS = (
         "may run again, and the history gets a gap. That cannot be undone, so first try to bring the disks back, and "
         "ask the team whether it prefers to restore a backup.",
         is_relevant=lambda row: row.data_loss and _is_running(row),
+        roles=(OperatorRole.FLEET,),
+    ),
+    OperatorAction(
+        Region,
+        "self-test",
+        self_tests.request,
+        title="Test region",
+        sentence="asked to test the region",
+        description="Flowplane starts a temporary cluster of the smallest size, checks what teams will need, and "
+        "deletes the cluster. No organization sees it or pays for it.",
+        is_relevant=lambda row: not row.lost_since and not row.maintenance_since,
         roles=(OperatorRole.FLEET,),
     ),
     OperatorAction(

@@ -49,12 +49,15 @@ class KeyScope:
 _probes: dict[BackupStore, tuple[float, KeyScope | str]] = {}
 
 
-def find_scope(store: BackupStore) -> KeyScope:
-    """Return the result of a recent probe. Raises `Temporary` if the store fails, because that proves nothing."""
+def find_scope(store: BackupStore, *, probe_in: str = "") -> KeyScope:
+    """Return the result of a recent probe. Raises `Temporary` if the store fails, because that proves nothing.
+
+    With `probe_in`, the store is probed again, and in that folder.
+    """
     until, found = _probes.get(store, (0.0, ""))
-    if time.monotonic() >= until:
+    if probe_in or time.monotonic() >= until:
         try:
-            found, seconds = _probe(store), PROBE_SECONDS
+            found, seconds = _probe(store, probe_in or f"probes/{uuid4().hex}"), PROBE_SECONDS
         except Temporary as error:
             found, seconds = error.message, RETRY_SECONDS
         if isinstance(found, KeyScope) and store.role_arn and not found.hours:
@@ -129,7 +132,7 @@ def _policy_of(store: BackupStore, folder: str, *, allows_kms: bool) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": statements}, separators=(",", ":"))
 
 
-def _probe(store: BackupStore) -> KeyScope:
+def _probe(store: BackupStore, folder: str) -> KeyScope:
     if store.is_amazon and not store.role_arn:
         reason = "Amazon S3 issues scoped keys only for a role, and the store’s settings name none."
         if store.access_key:
@@ -143,7 +146,7 @@ def _probe(store: BackupStore) -> KeyScope:
     client = StoreClient(store, RECONCILE_TIMEOUT)
     # This also shows that a refusal below is not due to a wrong key.
     client.ensure_bucket()
-    scope, has_scoped = _try_keys(store, client), client.read(SCOPED_MARK, max_bytes=1) is not None
+    scope, has_scoped = _try_keys(store, client, folder), client.read(SCOPED_MARK, max_bytes=1) is not None
     if has_scoped and not scope.hours:
         raise Temporary(
             f"The store no longer gives engines scoped keys. {scope.reason} An operator must check the store."
@@ -153,10 +156,10 @@ def _probe(store: BackupStore) -> KeyScope:
     return scope
 
 
-def _try_keys(store: BackupStore, client: StoreClient) -> KeyScope:
+def _try_keys(store: BackupStore, client: StoreClient, folder: str) -> KeyScope:
     from provisioning.backends.engine.stores.identity import KeyRefused, has_web_identity
 
-    folder, reason = f"probes/{uuid4().hex}", ""
+    reason = ""
     for hours in LIFETIME_HOURS:
         try:
             scoped, _ = issue_key(store, f"{folder}/own", hours)

@@ -41,11 +41,11 @@ class StoreAccess(ABC):
     def __init__(self, store: BackupStore | None, *, has_fixed_key: bool = False) -> None:
         self._store, self._has_fixed_key = store, has_fixed_key
 
-    def find_scope(self) -> KeyScope:
-        """Return whether engines of the current release get scoped keys."""
+    def find_scope(self, *, probe_in: str = "") -> KeyScope:
+        """Return whether engines of the current release get scoped keys. See `key_scope.find_scope`."""
         if self._has_fixed_key:
             return KeyScope(reason="The region’s chart values name the key, in backupStore.")
-        return find_scope(require_store(self._store))
+        return find_scope(require_store(self._store), probe_in=probe_in)
 
     def has_key_file(self, release: str) -> bool:
         """Return whether engines of this release get the file. The others get a key in their environment."""

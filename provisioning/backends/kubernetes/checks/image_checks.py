@@ -36,7 +36,7 @@ def find_unverified(api: Api, charts: Charts, settings: KubernetesSettings, vers
         namespace = api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": NAMESPACE.name, "metadata": metadata})
     if namespace is None or meta(namespace).get("deletionTimestamp"):
         return list(versions)
-    lacking = [version for version in versions if not _has_started(api, settings, _build(charts, version))]
+    lacking = [version for version in versions if not _has_started(api, charts, settings, version)]
     if not lacking:
         api.delete(NAMESPACE, "", CHECKS, uid=str(meta(namespace)["uid"]))
     elif len(lacking) == len(versions) and _refuses_pods(api, namespace):
@@ -49,26 +49,38 @@ def _refuses_pods(api: Api, namespace: Object) -> bool:
     return age.total_seconds() > WAIT_SECONDS and not api.find(POD, CHECKS, selector=_CHECK).items
 
 
-def _has_started(api: Api, settings: KubernetesSettings, wanted: Object) -> bool:
+def apply_check(api: Api, settings: KubernetesSettings, namespace: str, wanted: Object) -> tuple[Object, list[Pod]]:
+    """Apply a StatefulSet from `build_check` with its pull secrets. Return its metadata and its pods."""
     for reference in find_references([wanted]):
         if original := read_original(api, settings, reference):
             content = {field: original[field] for field in ("apiVersion", "kind", "type", "data") if field in original}
-            api.apply(SECRET, CHECKS, content | {"metadata": {"name": reference.name}})
-    applied = meta(api.apply(STATEFUL_SET, CHECKS, wanted))
-    pods = [Pod(found) for found in api.find(POD, CHECKS, selector=f"{_CHECK}={applied['name']}").items]
+            api.apply(SECRET, namespace, content | {"metadata": {"name": reference.name}})
+    applied = meta(api.apply(STATEFUL_SET, namespace, wanted))
+    pods = [Pod(found) for found in api.find(POD, namespace, selector=f"{_CHECK}={applied['name']}").items]
+    return applied, pods
+
+
+def _has_started(api: Api, charts: Charts, settings: KubernetesSettings, version: str) -> bool:
+    applied, pods = apply_check(api, settings, CHECKS, build_check(charts, version, {"args": ["--version"]}))
     if not any(pod.is_engine_up or pod.last_termination for pod in pods):
         return False
     api.delete(STATEFUL_SET, CHECKS, applied["name"], uid=str(applied["uid"]))
     return True
 
 
-def _build(charts: Charts, version: str) -> Object:
-    """Return a StatefulSet, because Flowplane may not create pods. Its pod goes where an engine's would."""
+def build_check(charts: Charts, version: str, program: Object) -> Object:
+    """Return a StatefulSet, because Flowplane may not create pods. Its pod goes where an engine's would.
+
+    `program` has the container's `command` or `args`.
+    """
     rendered = charts.render_stateful_set(RenderInput(replace(SAMPLE, release=DesiredRelease(version))))
     template = rendered["spec"]["template"]
     engine = next(container for container in template["spec"]["containers"] if container["name"] == ENGINE)
     container = {name: engine[name] for name in ("name", "image", "imagePullPolicy", "securityContext")}
-    container |= {"args": ["--version"], "resources": {"requests": _RESOURCES, "limits": _RESOURCES}}
+    container |= {**program, "resources": {"requests": _RESOURCES, "limits": _RESOURCES}}
+    if "livenessProbe" in engine:
+        # The region's values ask for probes, so its admission rules may refuse a pod without them.
+        container |= {name: engine[name] for name in ("livenessProbe", "readinessProbe", "ports")}
     spec = {name: value for name, value in template["spec"].items() if name in _INHERITED}
     spec |= {"containers": [container], "automountServiceAccountToken": False, "terminationGracePeriodSeconds": 0}
     # A StatefulSet does not replace a pod that is stuck, so corrected values need another.

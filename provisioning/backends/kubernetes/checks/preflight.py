@@ -65,10 +65,15 @@ def check_management_port(api: Api) -> Iterator[str]:
         namespace = str(meta(obj)["namespace"])
         if Node(PodProxyClient(api, namespace, node_id)).status() is not NodeStatus.NO_RESPONSE:
             has_answer = True
-        elif Pod(api.get(POD, namespace, name_in(obj)) or {}).is_ready:
+        elif _is_ready(api, namespace, name_in(obj)):
             raise Permanent(
                 f"The pod {namespace}/{name_in(obj)} is ready, but its management port does not answer. "
                 f"{MANAGEMENT_ADVICE}"
             )
     if not has_answer:
-        yield "No engine is ready, so the management port was not tested. Check again once a cluster runs."
+        yield "No engine is ready, so the management port was not tested. The option --self-test starts one."
+
+
+def _is_ready(api: Api, namespace: str, name: str) -> bool:
+    """Flowplane's account may list pods, but not get them."""
+    return any(Pod(found).is_ready for found in api.find(POD, namespace, fields=f"metadata.name={name}").items)

@@ -87,9 +87,9 @@ def test_the_check_of_a_region_asks_its_ready_pods(tmp_path: Path) -> None:
 
     assert check(listing, Reply(body={"state": "serving", "reason": ""})) == ""
     assert "not tested" in check(Reply(body={"items": []}))
-    assert "not tested" in check(listing, no_answer, Reply(body=pod()))
+    assert "not tested" in check(listing, no_answer, Reply(body={"items": [pod()]}))
     with pytest.raises(Permanent, match=r"fp-1/engine-0.*managementFrom"):
-        check(listing, no_answer, Reply(body=ready()))
+        check(listing, no_answer, Reply(body={"items": [ready()]}))
 
 
 @pytest.mark.parametrize(
