@@ -45,7 +45,8 @@ def test_a_failed_start_is_blamed_on_its_cause(message, check):
 
 
 def test_every_advice_names_settings_that_exist():
-    described = str(tomllib.loads((CHECKOUT / "tools/manual/settings.toml").read_text()))
+    sections = tomllib.loads((CHECKOUT / "tools/manual/settings.toml").read_text()).values()
+    described = {name for section in sections for key in section for name in re.findall(r"\w+", key)}
     charts = [yaml.safe_load(path.read_text()) for path in CHECKOUT.glob("charts/*/values.yaml")]
     texts = [advise(check, is_kubernetes=True) for check in Check]
     texts += [advise(check, is_kubernetes=False) for check in set(Check) - {Check.DRIFT, Check.ISOLATION}]
@@ -54,6 +55,6 @@ def test_every_advice_names_settings_that_exist():
         values = re.findall(r"\b[a-z]+(?:[A-Z]|\.[a-z])[\w.]*\w", text)
         assert variables or values, text
         for name in variables:
-            assert f"{name}':" in described or f"{name.removesuffix('_FILE')}':" in described, name
+            assert {name, name.removesuffix("_FILE")} & described, name
         for path in values:
             assert any(value_at(chart, path) is not None for chart in charts), path

@@ -52,6 +52,9 @@ def test_the_clock_cleans_up_after_a_killed_command(committed, backup_store, mon
     backend = executor.backend_of("local", "local")
     names = ("endpoint", "region", "bucket", "access_key", "secret_key")
     variables = {f"FLOWPLANE_BACKUP_S3_{name.upper()}": asdict(backup_store)[name] for name in names}
+    database_url = os.environ["FLOWPLANE_DATABASE_URL"]
+    variables["FLOWPLANE_DATABASE_URL"] = database_url.replace("flowplane_app@", "flowplane_system@")
+    monkeypatch.delenv("FLOWPLANE_BACKUP_S3_SECRET_KEY_FILE", raising=False)
     command = [sys.executable, "manage.py", "check_regions", "local", "--self-test"]
     with subprocess.Popen(command, env=os.environ | variables, stdout=subprocess.PIPE, text=True) as process:
         has_backup = any(line.split()[:2] == ["Backup", "Passed"] for line in process.stdout)
