@@ -102,7 +102,7 @@ _LOCAL_ADVICE = {
         "Check FLOWPLANE_ENGINE_MEMORY_MB, FLOWPLANE_ENGINE_PORTS, FLOWPLANE_ENGINE_USER and FLOWPLANE_CA_KEY_FILE."
     ),
     Check.MANAGEMENT_PORT: "This user must be able to open the sockets of FLOWPLANE_ENGINE_USER in FLOWPLANE_HOME.",
-    Check.ADDRESS: "Names below the region’s domain must resolve to this machine, with FLOWPLANE_ENGINE_PORTS open.",
+    Check.ADDRESS: "This machine’s firewall must admit local connections to FLOWPLANE_ENGINE_PORTS.",
     Check.CERTIFICATE: "Check FLOWPLANE_CA_CERT_FILE and FLOWPLANE_CA_KEY_FILE. A proxy must pass TLS through.",
     Check.VOLUME: "FLOWPLANE_HOME needs free space, and FLOWPLANE_ENGINE_USER must be able to reach it.",
     Check.BACKUP: f"Check {_STORE}.",
