@@ -86,8 +86,8 @@ def blame_start(message: str) -> Check:
 _STORE = "FLOWPLANE_BACKUP_S3_ENDPOINT with its bucket and keys, or the region’s entry in FLOWPLANE_REGION_STORES_FILE"
 _COMMON_ADVICE = {
     Check.SCOPED_KEY: (
-        "The store needs a token service (STS). Check FLOWPLANE_BACKUP_S3_ROLE_ARN, FLOWPLANE_BACKUP_S3_STS_ENDPOINT "
-        f"and {_STORE}."
+        f"Check {_STORE}. Scoped keys need a token service (STS): see FLOWPLANE_BACKUP_S3_ROLE_ARN and "
+        "FLOWPLANE_BACKUP_S3_STS_ENDPOINT."
     ),
     Check.CLIENT: (
         "Compare the clocks of the database and the engine’s machine. FLOWPLANE_MASTER_KEYS must be the same in all "

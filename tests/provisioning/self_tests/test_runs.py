@@ -13,7 +13,7 @@ from provisioning.backends.base import FoundVolume
 from provisioning.backends.engine.sample_client import CertificateRejected, SampleClient
 from provisioning.models import Orphan, Region, SelfTest
 from provisioning.reconciler.periodic import take_inventories
-from provisioning.services.self_tests import runs, temporary_cluster
+from provisioning.services.self_tests import checks, runs, temporary_cluster
 from tests.operator_site.operators import act, sign_in, token_client
 from tests.provisioning.self_tests.commands import checks_with, run_self_test
 
@@ -96,6 +96,14 @@ def test_an_internal_edge_does_not_prove_the_public_address(settings, monkeypatc
 def test_wrong_data_fails(monkeypatch, has_instances, failed):
     monkeypatch.setattr(SampleClient, "has_instance", Mock(return_value=has_instances))
     assert checks_with(run_self_test("pretend"), "failed") == [failed]
+
+
+def test_isolation_does_not_pass_if_its_pod_cannot_run(region, monkeypatch):
+    monkeypatch.setattr(checks, "DRIFT_SECONDS", 0)
+    region.probes = Mock(check_values=list, find_exposure=Mock(side_effect=Permanent("The pod has no network.")))
+    test = run_self_test("pretend")
+    assert checks_with(test, "not_checked") == ["isolation"]
+    assert test.state == "failed"
 
 
 def test_ctrl_c_cleans_up(region, monkeypatch):
