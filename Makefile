@@ -20,7 +20,7 @@ RUN_SUITES := exec $(BIN)/python -m tests.runner
 refuse_args = $(if $(ARGS),$(error $@ takes no ARGS. Select tests with `make test ARGS=...` or `make test-engine ARGS=...`))
 MANUAL := $(EMBEDDED) detached -- env PYTHONPATH=engine:client $(BIN)/python -m tools.manual
 PLUGINS ?= $(HOME)/.terraform.d/plugins
-PROVIDER_VERSION := 0.1.0
+PROVIDER_VERSION := 0.2.0
 COVERAGE := $(BIN)/python -m coverage
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
@@ -84,6 +84,9 @@ wheel: setup ## Build the wheels of Flowplane and its client into dist/
 	@rm -f dist/flowplane-*.whl dist/flowplane_client-*.whl
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m hatchling build --target wheel
 	cd client && ../$(BIN)/python -m hatchling build --target wheel --directory ../dist
+
+outdated: setup-release #: Report advisories and outdated pins (ARGS: options for OSV-Scanner)
+	@exec $(BIN)/python -m tools.release.report $(ARGS)
 
 terraform-provider: setup-provider #: Build the provider for Terraform and OpenTofu, and install it for this user
 	cd terraform && CGO_ENABLED=0 ../$(BIN)/go build -trimpath -buildvcs=false -gcflags=all=-dwarf=false -o \

@@ -99,6 +99,7 @@ PURPOSES = {
     "browser": Needs(tools=(CHROMIUM, *PDF_LIBRARIES)),
     "servers": Needs(linked=WITH_GO, tools=(STRACE, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "kubernetes": Needs(linked=WITH_GO),
+    "release": Needs(linked=("node", "go")),
     "promises": Needs(tools=(CHROMIUM, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "bench": Needs("bench", WITH_GO),
     "peers": Needs("peers", (), JAVA_TOOLS),
