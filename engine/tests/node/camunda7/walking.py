@@ -1,0 +1,117 @@
+"""Takes a random walk through /engine-rest. Each choice depends only on the seed and on what the engine has shown."""
+
+import json
+import re
+from contextlib import contextmanager
+from random import Random
+
+from tests.node.camunda7.generator import TOPIC, Generator, draw_start_variables, draw_variables
+from tests.node.rest.client import result_of
+
+MAX_STEPS = 25
+
+
+class OracleCrashed(Exception):
+    """Camunda 7 has a NullPointerException if an uncaught error ends a task with output parameters."""
+
+
+def read_variable(variable):
+    """Return a value and its type. The classes of a collection's items are a documented difference."""
+    value = variable["value"]
+    kind = variable["type"]
+    if kind in ("Json", "Object"):
+        value = json.loads(value)
+    if kind == "Object":
+        kind += ":" + variable["valueInfo"]["objectTypeName"].partition("<")[0]
+    return [value, kind]
+
+
+@contextmanager
+def running_instance(api, files, variables):
+    """Yield the id of the engine's only top-level instance."""
+    parts = {f"{number}.{'dmn' if b'/DMN/' in file else 'bpmn'}": file for number, file in enumerate(files)}
+    result_of(api.send("POST", "deployment/create", files={name: (name, file) for name, file in parts.items()}))
+    instance = api.start("process", "order-1", variables)
+    try:
+        yield instance
+    finally:
+        response = api.send("DELETE", f"process-instance/{instance}")
+        assert response.status_code in (204, 404), response.text
+
+
+def walk(api, seed):
+    """Yield each request with what the engine shows after it, as one flat dictionary."""
+    random = Random(seed)
+    generated = Generator(seed)
+    sent = set()
+    variables = draw_start_variables(random)
+    request = f"start with {variables}"
+    with running_instance(api, generated.files, variables) as instance:
+        for _ in range(MAX_STEPS):
+            tasks, shown = _read_tasks(api)
+            messages = sorted(item["eventName"] for item in api.get("event-subscription"))
+            yield request, shown | {"tasks": sorted(tasks), "messages": messages}
+            # A second message to an event that does not interrupt would make tasks that cannot be told apart.
+            choices = sorted(tasks) * 3 + [name for name in messages if name not in sent]
+            if not choices:
+                break
+            chosen = random.choice(choices)
+            variables = draw_variables(random)
+            for name, path in tasks.items():
+                if name != chosen and path.startswith("external"):
+                    api.post(f"{path}/unlock")
+            if chosen in tasks:
+                may_throw = re.match(r"\w+", chosen)[0] not in generated.must_complete
+                request = f"{chosen}: {_end_task(api, random, tasks[chosen], variables, may_throw)}"
+            else:
+                sent.add(chosen)
+                request = f"{chosen} with {variables}"
+                api.post("message", messageName=chosen, processVariables=variables)
+        yield request, _read_result(api, instance)
+
+
+def _read_tasks(api):
+    """Return the path of each task, and the tasks' members and variables."""
+    tasks = {}
+    shown = {}
+
+    def add(path, element, variables, members):
+        name = element + variables["path"]["value"]
+        if "loopCounter" in variables:
+            name += f"#{variables['loopCounter']['value']}"
+        while name in tasks:
+            name += "+"
+        tasks[name] = path
+        shown[name] = members
+        shown.update({f"{name}.{key}": read_variable(value) for key, value in variables.items()})
+
+    for task in api.fetch(TOPIC):
+        add(f"external-task/{task['id']}", task["activityId"], task["variables"], [task["businessKey"]])
+    for task in api.get("task"):
+        path = f"task/{task['id']}"
+        variables = api.get(f"{path}/variables", deserializeValues=False)
+        add(path, task["taskDefinitionKey"], variables, [task["name"], task["assignee"], task["priority"]])
+    return tasks, shown
+
+
+def _end_task(api, random, path, variables, may_throw):
+    action = "complete"
+    body = {"variables": variables}
+    if path.startswith("external"):
+        body["workerId"] = "ada"
+        if random.random() < 0.12 and may_throw:
+            action = "bpmnError"
+            body |= {"errorCode": random.choice(["E1", "E1", "E2"]), "errorMessage": random.choice(["Declined", None])}
+        else:
+            body["localVariables"] = draw_variables(random, 0.1)
+    response = api.send("POST", f"{path}/{action}", json=body)
+    if "ENGINE-13033" in response.text:
+        raise OracleCrashed
+    result_of(response)
+    return f"{action} with {body}"
+
+
+def _read_result(api, instance):
+    variables = api.get("history/variable-instance", processInstanceId=instance, deserializeValues=False)
+    result = {item["name"]: read_variable(item) for item in variables if item["executionId"] == instance}
+    return result | {"is running": instance in api.ids("process-instance")}
