@@ -295,6 +295,9 @@ bench-queue: setup-development #: Compare the queue with bare Celery and procras
 bench-engine: setup-development #: Measure the engine against its targets and peers (git history, Java, Maven; about 40 minutes; ARGS=--help: parts)
 	@$(BIN)/python -m tools.bench.engine $(ARGS)
 
+bench-camunda7: setup-development #: Compare external tasks with Camunda 7.24.0, which NAME=engine also does (Java, Maven; ARGS='--seconds 10')
+	@$(BIN)/python -m tools.bench.engine --only camunda7 $(ARGS)
+
 bench-growth: setup-development #: Compare the engine's CPU time at 1x and 10x the items of each collection (2 minutes; ARGS=join: some)
 	@cd engine && ../$(BIN)/python -u -m benchmark.growth $(ARGS)
 

@@ -59,9 +59,10 @@ def _provide_programs() -> list[str]:
         programs = {"program": provide_engine(home.cache) / "flowplane-engine"}
         if only is None or "hot-path" in only or "small" in only:
             programs["baseline"] = build_release(BASELINE, home.cache) / "flowplane-engine"
+        if only is None or "peers" in only or "camunda7" in only:
+            programs["postgres"] = provide_program(home.cache, POSTGRES)
         if only is None or "peers" in only:
             set_up("peers")
-            programs["postgres"] = provide_program(home.cache, POSTGRES)
             programs["temporal"] = provide_prefix(home.cache, "temporal") / "bin" / "temporal"
     return [f"--{name}={path}" for name, path in programs.items()]
 

@@ -24,6 +24,7 @@ from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.engine_inside.for_tests import measure_test_engine
 from tools.bench.engine_inside.measuring import ROUNDS, run_callers, workers
 from tools.bench.engine_inside.models import ONE_TASK, ORDER, model
+from tools.bench.engine_inside.peers.camunda7 import WARM_UP_ORDERS, measure_camunda7
 from tools.bench.engine_inside.peers.comparison import measure_peers
 from tools.bench.engine_inside.quota import measure_quota
 from tools.bench.engine_inside.running_node import RunningNode
@@ -76,6 +77,7 @@ PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "large": measure_large,
     "cluster": measure_cluster,
     "peers": measure_peers,
+    "camunda7": measure_camunda7,
 }
 
 
@@ -100,10 +102,17 @@ def _read_options() -> Namespace:
         parser.add_argument(name, type=partial(_choose, known), default=list(known), help=f"{what}: {', '.join(known)}")
     parser.add_argument("--small", type=int, default=1_000_000, help="how many small instances wait (%(default)s)")
     parser.add_argument("--large", type=int, default=200_000, help="how many of 5 kB wait (%(default)s)")
+    parser.add_argument("--warm-up", type=int, default=WARM_UP_ORDERS, help="Camunda 7's first orders (%(default)s)")
     options = parser.parse_args()
     if not all(it > 0 for it in (options.seconds, options.small, options.large)):
         parser.error("--seconds, --small and --large must be above 0.")
-    for part, name in (("hot-path", "baseline"), ("small", "baseline"), ("peers", "postgres"), ("peers", "temporal")):
+    for part, name in (
+        ("hot-path", "baseline"),
+        ("small", "baseline"),
+        ("peers", "postgres"),
+        ("peers", "temporal"),
+        ("camunda7", "postgres"),
+    ):
         if part in options.only and not getattr(options, name):
             parser.error(f"The part {part} needs --{name}, which `make bench NAME=engine` provides.")
     return options

@@ -73,6 +73,8 @@ class Cost:
         return sum(self.list_ms(*roles))
 
 
+# Starts orders for some seconds, runs them to their end, and returns their number.
+RunOrders = Callable[[float], Awaitable[int]]
 # Runs orders for some seconds, and adds them to a cost.
 Round = Callable[[Cost, float], Awaitable[None]]
 
@@ -117,26 +119,35 @@ async def connected(nodes: list[RunningNode], load: Load) -> AsyncIterator[Round
     callers = [await _connect(node, load) for node in entries]
     workers = [await _connect(node, load) for node in entries]
 
+    async def run(seconds: float) -> int:
+        return len(await run_callers(callers, "order", load.callers, seconds, inf, has_message=load.has_message))
+
+    async with asyncio.TaskGroup() as group:
+        tasks = [group.create_task(work(it, job_type, streams=not load.polls)) for it in workers for job_type in ORDER]
+        yield count_cluster(run, nodes)
+        for task in tasks:
+            task.cancel()
+    for client in (*callers, *workers):
+        await client.close()
+
+
+def count_cluster(run: RunOrders, nodes: list[RunningNode]) -> Round:
+    """Return a round that counts the CPU of a cluster and of this process, until the views have all orders."""
+
     async def run_round(cost: Cost, seconds: float) -> None:
         position, before = _read_position(nodes), _read_cpu(nodes)
         started_at, own_cpu = time.perf_counter(), time.process_time()
-        orders = await run_callers(callers, "order", load.callers, seconds, inf, has_message=load.has_message)
+        orders = await run(seconds)
         ended_at = time.perf_counter()
         cost.cpu[CLIENTS, 0] += time.process_time() - own_cpu
         await _wait_for_views(nodes)
         cost.view_seconds += time.perf_counter() - ended_at
         cost.add_cpu(before, _read_cpu(nodes))
-        cost.orders += len(orders)
+        cost.orders += orders
         cost.seconds += ended_at - started_at
         cost.appends += _read_position(nodes) - position
 
-    async with asyncio.TaskGroup() as group:
-        tasks = [group.create_task(work(it, job_type, streams=not load.polls)) for it in workers for job_type in ORDER]
-        yield run_round
-        for task in tasks:
-            task.cancel()
-    for client in (*callers, *workers):
-        await client.close()
+    return run_round
 
 
 async def _connect(node: RunningNode, load: Load) -> Client:

@@ -7,16 +7,16 @@ import os
 import sys
 import time
 from argparse import Namespace
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 from subprocess import PIPE
 
 import uvloop
 
-from tools.bench.engine_inside.costs import CLIENTS, Cost, CpuTimes, Load, Round, connected, interleave
+from tools.bench.engine_inside.costs import CLIENTS, Cost, CpuTimes, Load, Round, RunOrders, connected, interleave
 from tools.bench.engine_inside.figures import Figure
-from tools.bench.engine_inside.peers import operaton
+from tools.bench.engine_inside.peers import external_tasks, operaton
 from tools.bench.engine_inside.peers.servers import Server, running_postgres, running_temporal
 from tools.bench.engine_inside.processes import cpu_seconds, process_tree
 from tools.bench.engine_inside.running_cluster import running_cluster
@@ -32,11 +32,7 @@ OPERATON_WARM_UP_ORDERS = 1_500
 def measure_peers(template: RunningNode, options: Namespace) -> list[Figure]:
     """Print what an order costs each engine, and compare ours with the best of the others."""
     costs = uvloop.run(_run_all(template, options))
-    print("\n| engine | orders | orders/s | CPU for an order, ms | of which |\n|---|---|---|---|---|")
-    for name, cost in costs.items():
-        roles = ", ".join(f"{role} {cost.sum_ms(role):.2f}" for role, _ in cost.cpu)
-        print(f"| {name} | {cost.orders:,} | {cost.rate:,.0f} | {cost.sum_ms():.2f} | {roles} |")
-    print()
+    print_costs(costs)
     peers = [name for name in costs if name not in OWN]
     cheapest, fastest = min(peers, key=lambda it: costs[it].sum_ms()), max(peers, key=lambda it: costs[it].rate)
     figures: list[Figure] = []
@@ -49,17 +45,23 @@ def measure_peers(template: RunningNode, options: Namespace) -> list[Figure]:
     return figures
 
 
+def print_costs(costs: dict[str, Cost]) -> None:
+    """Print a row for each engine."""
+    print("\n| engine | orders | orders/s | CPU for an order, ms | of which |\n|---|---|---|---|---|")
+    for name, cost in costs.items():
+        roles = ", ".join(f"{role} {cost.sum_ms(role):.2f}" for role, _ in cost.cpu)
+        print(f"| {name} | {cost.orders:,} | {cost.rate:,.0f} | {cost.sum_ms():.2f} | {roles} |")
+    print()
+
+
 async def _run_all(template: RunningNode, options: Namespace) -> dict[str, Cost]:
     async with AsyncExitStack() as stack:
         rounds: dict[str, Round] = {}
         database = stack.enter_context(running_postgres(options.postgres))
         server = stack.enter_context(operaton.running_operaton(database, template.folder))
-        await operaton.deploy(server.address)
-        run = partial(operaton.run_orders, server.address)
-        orders = 0
-        while orders < OPERATON_WARM_UP_ORDERS:
-            orders += await run(options.seconds)
-        rounds["Operaton"] = _count(run, time.process_time, server=server, database=database)
+        run = await stack.enter_async_context(external_tasks.connected(server.address))
+        await external_tasks.warm_up(run, OPERATON_WARM_UP_ORDERS)
+        rounds["Operaton"] = count_servers(run, time.process_time, server=server, database=database)
 
         database = stack.enter_context(running_postgres(options.postgres))
         rounds["DBOS"] = await stack.enter_async_context(_calling("dbos_orders", DBOS_CALLERS, "database", database))
@@ -90,14 +92,16 @@ async def _calling(module: str, callers: int, role: str, server: Server) -> Asyn
         return int(line)
 
     try:
-        yield _count(run, partial(cpu_seconds, [process.pid]), **{role: server})
+        yield count_servers(run, partial(cpu_seconds, [process.pid]), **{role: server})
     finally:
         with suppress(ProcessLookupError):
             process.kill()
         await process.wait()
 
 
-def _count(run: Callable[[float], Awaitable[int]], read_clients: Callable[[], float], **servers: Server) -> Round:
+def count_servers(run: RunOrders, read_clients: Callable[[], float], **servers: Server) -> Round:
+    """Return a round that counts the CPU of a peer's servers and clients."""
+
     def read_cpu() -> CpuTimes:
         times = {(role, 0): cpu_seconds(process_tree(server.pid)) for role, server in servers.items()}
         return {(CLIENTS, 0): read_clients(), **times}

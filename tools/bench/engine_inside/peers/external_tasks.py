@@ -1,31 +1,37 @@
-"""The order with three tasks on Operaton: orders are started and their tasks completed by REST."""
+"""The order with three external tasks on any engine that serves /engine-rest."""
 
 from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
 from itertools import pairwise
+from ssl import SSLContext
 from typing import Any
 
 import aiohttp
+import requests
 
-from tools.bench.engine_inside.costs import CALLERS
+from tools.bench.engine_inside.costs import CALLERS, RunOrders
 from tools.bench.engine_inside.models import ORDER
 
+WARM_UP_ROUND_SECONDS = 5
 START_CALLERS = 8
 JOBS_PER_FETCH = 50
 COMPLETIONS_AT_ONCE = 8
 MODEL = (
     '<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" '
-    'xmlns:operaton="http://operaton.org/schema/1.0/bpmn" targetNamespace="http://example.com/benchmark">'
-    '<process id="order" isExecutable="true" operaton:historyTimeToLive="P30D"><startEvent id="start"/>{tasks}'
+    'xmlns:camunda="http://camunda.org/schema/1.0/bpmn" targetNamespace="http://example.com/benchmark">'
+    '<process id="order" isExecutable="true" camunda:historyTimeToLive="P30D"><startEvent id="start"/>{tasks}'
     '<endEvent id="end"/>{flows}</process></definitions>'
 )
 
 
 def _model() -> bytes:
     steps = ["start", *ORDER, "end"]
-    tasks = "".join(f'<serviceTask id="{topic}" operaton:type="external" operaton:topic="{topic}"/>' for topic in ORDER)
+    tasks = "".join(f'<serviceTask id="{topic}" camunda:type="external" camunda:topic="{topic}"/>' for topic in ORDER)
     flows = "".join(
         f'<sequenceFlow id="{source}-{target}" sourceRef="{source}" targetRef="{target}"/>'
         for source, target in pairwise(steps)
@@ -33,17 +39,39 @@ def _model() -> bytes:
     return MODEL.format(tasks=tasks, flows=flows).encode()
 
 
-async def deploy(address: str) -> None:
-    """Deploy the order."""
-    async with aiohttp.ClientSession(f"{address}/", raise_for_status=True) as session:
+def is_serving(address: str) -> bool:
+    """Return whether a peer's REST API responds."""
+    try:
+        return requests.get(f"{address}/engine", timeout=5).ok
+    except requests.RequestException:
+        return False
+
+
+@asynccontextmanager
+async def connected(address: str, trust: SSLContext | None = None, token: str = "") -> AsyncIterator[RunOrders]:
+    """Deploy the order, and yield what runs orders. Its connections stay open between the rounds."""
+    connector = aiohttp.TCPConnector(ssl=trust or True)
+    headers = {"authorization": f"Bearer {token}"} if token else {}
+    async with aiohttp.ClientSession(
+        f"{address}/", connector=connector, headers=headers, raise_for_status=True
+    ) as session:
         form = aiohttp.FormData({"deployment-name": "order"})
         form.add_field("order.bpmn", _model(), filename="order.bpmn")
         await (await session.post("deployment/create", data=form)).read()
+        yield partial(_run_orders, session)
+        running = await (await session.get("process-instance/count")).json()
+        if running["count"]:
+            raise RuntimeError(f"{running['count']} orders were counted, but have not ended at {address}.")
 
 
-async def run_orders(address: str, seconds: float) -> int:
-    """Start orders for this long, run them to their end, and return their number."""
-    async with aiohttp.ClientSession(f"{address}/", raise_for_status=True) as session, asyncio.TaskGroup() as group:
+async def warm_up(run: RunOrders, orders: int) -> None:
+    """Run at least this many orders, so that Java compiles its hot code."""
+    while orders > 0:
+        orders -= await run(WARM_UP_ROUND_SECONDS)
+
+
+async def _run_orders(session: aiohttp.ClientSession, seconds: float) -> int:
+    async with asyncio.TaskGroup() as group:
         load, end = _Load(session), time.perf_counter() + seconds
         for topic in ORDER:
             group.create_task(load.work(topic, end))

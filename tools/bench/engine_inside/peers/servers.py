@@ -16,7 +16,10 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from tools.bench.engine_inside.processes import free_port
-from tools.bench.engine_inside.running_node import START_SECONDS, STOP_SECONDS
+from tools.bench.engine_inside.running_node import STOP_SECONDS
+
+# Java needs minutes to start on a busy machine.
+START_SECONDS = 600
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import requests
 from tests.servers.maven import provide_program
 
+from tools.bench.engine_inside.peers.external_tasks import is_serving
 from tools.bench.engine_inside.peers.servers import Server, serving
 from tools.bench.engine_inside.processes import free_port
 
@@ -38,12 +38,5 @@ def running_operaton(database: Server, folder: Path) -> Iterator[Server]:
     command = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-cp", f"{program}:{program}/lib/*", "peer.Server"]
     command += (f"--{name}={value}" for name, value in (SETTINGS | settings).items())
     environment = {**os.environ, "SPRING_DATASOURCE_PASSWORD": database.password}
-    with serving(command, lambda: _is_ready(address), cwd=folder, env=environment) as pid:
+    with serving(command, lambda: is_serving(address), cwd=folder, env=environment) as pid:
         yield Server(pid, address)
-
-
-def _is_ready(address: str) -> bool:
-    try:
-        return requests.get(f"{address}/engine", timeout=5).ok
-    except requests.RequestException:
-        return False
