@@ -325,7 +325,7 @@ class ViewProcess:
         short_rounds = 0
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)
-            # This comes first, so that no instance expires before it is in the sums.
+            # This comes first, so that no instance expires before it is in its split.
             await _run_in_steps(view.performance.catch_up())
             now = view.retention_time
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.view.history.retention import delete_instances
+from flowplane_engine.view.history.sums.summing import keep_omitted_steps
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.variable_writes import WRITE_BYTES, forget_writes
 
@@ -170,6 +171,7 @@ class LargeTrees:
             if count := execute(_OMIT, (instance, first, last)).rowcount:
                 self._losses.add(LossKind.STEPS, count)
                 execute("UPDATE instances SET is_partial = ? WHERE key = ?", (SHORTENED, instance))
+                keep_omitted_steps(self._database, instance)
                 forget_writes(self._database, instance)
                 for table, column in (
                     ("earlier_values", "scope"),

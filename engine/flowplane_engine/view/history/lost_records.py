@@ -43,6 +43,8 @@ def undo_lost_records(database: sqlite3.Connection, partition: int, state: memor
     ]
     with transaction(database):
         database.executemany(_DELETE_WAITS, ahead)
+        # They will end again, and count then.
+        database.executemany("DELETE FROM unsummed WHERE instance = ?", ahead)
         database.execute(_DELETE_MESSAGES, (low, high, tables.now))
     delete_instances(database, ahead, losses)
     # The time changes last, so that all of this is repeated after a crash.

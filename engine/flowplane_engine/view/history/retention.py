@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.history.aggregates import ADD_PACE
+from flowplane_engine.view.history.sums.summing import sum_before_deletion
 from flowplane_engine.view.history.tables.database import TRACE_TABLES, measure_bytes, release_unused, transaction
 
 if TYPE_CHECKING:
@@ -115,6 +116,7 @@ def delete_instances(
     with transaction(database):
         if losses:
             losses.add(LossKind.INSTANCES, len(keys))
+        sum_before_deletion(database, [key for (key,) in keys])
         database.executemany("DELETE FROM tree_sizes WHERE root = ?", keys)
         for table in ("elements", "variables", "incidents"):
             database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from flowplane_engine.view.history.sums.histogram import Histogram, find_bucket, find_shortest
 from flowplane_engine.view.history.sums.store import Sums, read_sums
+from flowplane_engine.view.history.sums.summing import IS_SHOWN_STEP, MAX_SLOWEST
 from flowplane_engine.view.history.tables.rows import read_rows
-from flowplane_engine.view.performance.summing import IS_SHOWN_STEP, MAX_SLOWEST
 
 if TYPE_CHECKING:
     import sqlite3

@@ -115,6 +115,10 @@ def _catch_up(request: _Request) -> None:
 
 def _find_definition(request: _Request, version: int | None) -> tuple[int, int, str]:
     found: tuple[int, int, str] | None = request.database.execute(_DEFINITION, (request.name, version)).fetchone()
+    query = "SELECT 1 FROM summed_versions WHERE process_id = ? AND version = ?"
+    if found is None and request.database.execute(query, (request.name, version)).fetchone():
+        # A rebuild has left only the sums of this deleted version.
+        return _find_definition(request, None)
     if found is None:
         what = f"version {version} of the process" if version else "process"
         raise not_found(f"The history has no {what} {request.name[:100]!r}.")

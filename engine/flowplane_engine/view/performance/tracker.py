@@ -10,8 +10,8 @@ import msgspec
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.support.times import describe_duration
 from flowplane_engine.view.history.follower import MIN_SPARE_BYTES
-from flowplane_engine.view.performance.splits import follow_choices
-from flowplane_engine.view.performance.summing import split_earlier, sum_next
+from flowplane_engine.view.history.sums.summing import sum_next
+from flowplane_engine.view.performance.splits import add_instances, finish_rebuild, follow_choices, split_earlier
 from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
@@ -61,7 +61,12 @@ class PerformanceTracker:
         """Add what the sums lack, unless the disk is full. Yields between transactions."""
         database = self._database
         while self._follower.progress.spare_bytes >= MIN_SPARE_BYTES:
-            if not (follow_choices(database, self._list_variables()) or sum_next(database) or split_earlier(database)):
+            if not (
+                follow_choices(database, self._list_variables())
+                or sum_next(database, add_instances)
+                or finish_rebuild(database)
+                or split_earlier(database)
+            ):
                 return
             yield
 

@@ -10,13 +10,17 @@ import pytest
 from flowplane_engine.protocol.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.protocol.messages import ViewSettings
 from flowplane_engine.storage.versions import RESTORED_HISTORY
+from flowplane_engine.view.actions.erasure.removal import remove_instances
 from flowplane_engine.view.alerts.evaluator import Evaluator
 from flowplane_engine.view.disk_use import delete_expired
+from flowplane_engine.view.history import large_trees, retention
 from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.sums import summing
 from flowplane_engine.view.history.sums.periods import PERIODS
 from flowplane_engine.view.history.sums.store import compact_sums
+from flowplane_engine.view.history.tables.database import clear_tables
 from flowplane_engine.view.history.tables.migrations import migrate
-from flowplane_engine.view.performance import routes, splits, summing
+from flowplane_engine.view.performance import routes, splits
 from flowplane_engine.view.performance.reading import read_versions
 from flowplane_engine.view.performance.report import Report
 from flowplane_engine.view.performance.tracker import ProcessSettings
@@ -222,6 +226,73 @@ def test_a_rebuild_keeps_the_sums_and_counts_nothing_twice(shop, monkeypatch):
     assert not shop.database.execute("SELECT 1 FROM summed_logs").fetchall()
 
 
+def test_a_rebuild_keeps_a_split_value_only_if_it_brings_back_one_of_its_instances(shop, monkeypatch):
+    choose(shop, split_variable="customer")
+    run(shop, 10, customer="bob")
+    run(shop, 5, customer="forgotten@example.org")
+    snapshot = memoryview(shop.engine.snapshot()), shop.position
+    store = Mock(wraps=shop.projection.store_batches)
+    monkeypatch.setattr(shop.projection, "store_batches", store)
+    shop.wait(1)
+    run(shop, 30, customer="bob")
+    rebuild(shop)
+    list(shop.projection.restore(*snapshot))
+    shop.ask(PATH)
+    for record in store.call_args_list:
+        shop.projection.store_batches(*record.args)
+    assert read_split(shop) == {'"bob"': (2, 20_000), None: (1, 5000)}
+    assert "example.org" not in "".join(shop.database.iterdump())
+
+
+def test_a_rebuild_keeps_the_sums_of_a_deleted_version(shop):
+    choose(shop, split_variable="land")
+    run(shop, 10, land="DE")
+    first = int(shop.ask(PATH)["definition_key"])
+    shop.do(shop.engine.deploy, [("model.bpmn", process(start(), service_task("pay"), end("other")))])
+    shop.do(shop.engine.delete_resource, first)
+    rebuild(shop)
+    shop.continue_from_snapshot()
+    answer = shop.ask(PATH, version=1)
+    assert (answer["summary"]["mean_ms"], answer["definition_version"]) == (10_000, 2)
+    assert read_split(shop) == {None: (1, 10_000)}
+    shop.wait(1)
+    run(shop, 20, land="SE")
+    assert read_split(shop) == {'"SE"': (1, 20_000), None: (1, 10_000)}
+
+
+def test_a_new_file_says_that_it_lacks_the_earlier_sums(shop):
+    run(shop, 10)
+    assert shop.ask(PATH)["complete_since_at"] is None
+    clear_tables(shop.database)
+    shop.projection = Projection(shop.database)
+    shop.continue_from_snapshot()
+    assert shop.ask(PATH)["complete_since_at"] is not None
+
+
+def test_instances_count_that_are_erased_or_evicted_right_after_their_end(shop):
+    run(shop, 10)
+    shop.ask(PATH)
+    run(shop, 20)
+    remove_instances(shop.database, None, [run(shop, 60)])
+    list(retention.free_space(shop.database, 0, shop.now, Mock()))
+    assert shop.keys() == []
+    answer = shop.ask(PATH)
+    assert pick(answer["summary"], "started_count", "completed_count", "mean_ms") == [3, 3, 30_000]
+    assert pick(answer["steps"][0], "completed_count", "mean_ms") == [3, 30_000]
+
+
+def test_the_steps_count_that_a_large_instance_has_lost():
+    shop = ViewScenario(process(start(), service_task("pay", loop=loop("=[1, 2, 3]", sequential=True)), end()))
+    key = shop.start()
+    losses = Mock()
+    for seconds in (10, 20, 60):
+        shop.wait(seconds)
+        shop.complete("pay")
+        list(large_trees.LargeTrees(shop.database, 0, losses)._delete_details(key))
+    assert losses.add.call_count == 3
+    assert pick(shop.ask(PATH)["steps"][0], "completed_count", "mean_ms") == [3, 30_000]
+
+
 def test_a_restore_brings_back_the_sums_of_its_backup(shop, tmp_path):
     run(shop, 10)
     shop.wait(8 * DAY)
@@ -272,6 +343,7 @@ def test_a_split_covers_earlier_instances_is_bounded_and_needs_the_right_to_read
     run(shop, 5)
     shop.ask(PATH)
     monkeypatch.setattr(summing, "_AT_ONCE", 2)
+    monkeypatch.setattr(splits, "_SPLIT_AT_ONCE", 2)
     choose(shop, split_variable="to.land")
     run(shop, 20, to={"land": "DE"})
     expected = {'"DE"': (2, 15_000), '"SE"': (1, 30_000), "null": (1, 5000)}

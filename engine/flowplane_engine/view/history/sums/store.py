@@ -10,6 +10,7 @@ import msgspec
 from flowplane_engine.view.history.sums.histogram import Histogram
 from flowplane_engine.view.history.sums.periods import PERIODS, find_stored_slot
 from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.sum_tables import VERSIONS
 
 if TYPE_CHECKING:
     import sqlite3
@@ -19,8 +20,8 @@ Kind: TypeAlias = Literal["instance", "step", "split"]
 _ROW_BYTES: Final = 40
 _NO_DURATIONS: Final = Histogram()
 _IN_SLOT: Final = "FROM sums WHERE definition = ? AND kind IN ('instance', 'step', 'split') AND slot = ?"
-_OF_PROCESS: Final = """
-SELECT version, slot, s.name, content FROM definitions d CROSS JOIN sums s ON s.definition = d.key
+_OF_PROCESS: Final = f"""
+SELECT version, slot, s.name, content FROM {VERSIONS} d CROSS JOIN sums s ON s.definition = d.key
 WHERE process_id = ? AND kind = ? AND slot >= ? AND slot < ?"""
 
 
@@ -114,6 +115,7 @@ def compact_sums(database: sqlite3.Connection, now: int, max_bytes: int) -> Iter
             yield
     year = PERIODS["1y"]
     database.execute("DELETE FROM sums WHERE slot < ?", (year.list_slots(now).start,))
+    database.execute("DELETE FROM summed_versions WHERE NOT EXISTS (SELECT 1 FROM sums WHERE definition = key)")
     query = f"SELECT slot, sum({_ROW_BYTES} + length(name) + length(content)) FROM sums GROUP BY 1 ORDER BY 1 DESC"
     kept_since = log_time
     for slot, size in database.execute(query).fetchall():

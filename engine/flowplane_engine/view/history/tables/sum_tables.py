@@ -14,18 +14,36 @@ TABLES: Final = {
     "sum_horizon": "(since INT)",
     # After a rebuild: up to which record the sums have each partition's log already.
     "summed_logs": "(id INTEGER PRIMARY KEY, position INT, time INT)",
+    # The versions that had sums before a rebuild, which may not bring back the deleted ones.
+    "summed_versions": "(key INTEGER PRIMARY KEY, process_id TEXT, version INT)",
+    # The sums of the passes that a large instance has lost. They count when it has completed.
+    "omitted_steps": "(instance INT, name TEXT, content BLOB, PRIMARY KEY (instance, name)) WITHOUT ROWID",
     # The slowest few of each slot. An index of all durations would cost a random write for every instance.
     "slow_instances": "(instance INTEGER PRIMARY KEY, definition INT, slot INT, duration INT)",
-    # The last two columns say how far back the earlier instances have been split, and are null once all are.
-    "splits": "(process_id TEXT PRIMARY KEY, variable TEXT, started_at INT, instance INT)",
+    # `started_at` and `instance` say how far back the earlier instances have been split, and are null once all are.
+    # `is_kept`: it is from before the present rebuild, so it has the instances that are replayed.
+    "splits": "(process_id TEXT PRIMARY KEY, variable TEXT, started_at INT, instance INT, is_kept INT)",
     "split_values": "(id INTEGER PRIMARY KEY, process_id TEXT, value TEXT)",
     "split_members": "(instance INTEGER PRIMARY KEY, value_id INT)",
 }
+# Every version that may have sums.
+VERSIONS: Final = "(SELECT key, process_id, version FROM definitions UNION SELECT * FROM summed_versions)"
 # No log reaches back a year, so these outlast a rebuild from the same log.
-LASTING_TABLES: Final = ("sums", "sum_horizon", "summed_logs")
+LASTING_TABLES: Final = (
+    "sums",
+    "sum_horizon",
+    "summed_logs",
+    "summed_versions",
+    "splits",
+    "split_values",
+    "split_members",
+)
 BEFORE_REBUILD: Final = (
-    # The values of a split go with their instances.
-    "DELETE FROM sums WHERE kind = 'split'",
+    """REPLACE INTO summed_versions SELECT key, process_id, version FROM definitions
+        WHERE EXISTS (SELECT 1 FROM sums WHERE definition = key)""",
+    "UPDATE splits SET is_kept = 1 WHERE instance IS NULL AND NOT EXISTS (SELECT 1 FROM summed_logs)",
+    # A split that still lacks instances begins again.
+    "UPDATE splits SET variable = '', instance = NULL WHERE NOT is_kept",
     # An earlier rebuild may not have caught up yet.
     """REPLACE INTO summed_logs SELECT id, position, time FROM partitions p
         WHERE NOT EXISTS (SELECT 1 FROM summed_logs s WHERE s.id = p.id AND s.position > p.position)""",
@@ -34,13 +52,13 @@ BEFORE_REBUILD: Final = (
         (SELECT coalesce(max(until), 0) FROM gaps WHERE kind = 'history'),
         (SELECT coalesce(max(time), 0) FROM partitions WHERE EXISTS (SELECT 1 FROM unsummed)))""",
 )
-_OF_INSTANCES: Final = ("unsummed", "slow_instances", "split_members")
+_OF_INSTANCES: Final = ("unsummed", "omitted_steps", "slow_instances", "split_members")
 # The triggers are stored, so that they also work after a rollback.
 STATEMENTS: Final = (
     "CREATE INDEX slow_instances_by_slot ON slow_instances (definition, slot, duration)",
     "CREATE INDEX slow_instances_by_duration ON slow_instances (definition, duration, slot)",
-    "CREATE INDEX split_values_by_process ON split_values (process_id)",
-    "CREATE INDEX split_members_by_value ON split_members (value_id)",
+    "CREATE INDEX IF NOT EXISTS split_values_by_process ON split_values (process_id)",
+    "CREATE INDEX IF NOT EXISTS split_members_by_value ON split_members (value_id)",
     "INSERT INTO unsummed SELECT key, 1 FROM instances",
     # Instances that completed without an incident expire first, so an existing history is whole from their first on.
     """INSERT INTO sum_horizon SELECT coalesce((
@@ -54,10 +72,10 @@ STATEMENTS: Final = (
     f"""CREATE TRIGGER IF NOT EXISTS delete_summed_instance AFTER DELETE ON instances
         BEGIN {" ".join(f"DELETE FROM {table} WHERE instance = old.key;" for table in _OF_INSTANCES)} END""",
     # A value may name a person. It goes with its last instance, because no erasure could find it afterwards.
-    """CREATE TRIGGER delete_split_value AFTER DELETE ON split_members
+    """CREATE TRIGGER IF NOT EXISTS delete_split_value AFTER DELETE ON split_members
         WHEN NOT EXISTS (SELECT 1 FROM split_members WHERE value_id = old.value_id)
         BEGIN DELETE FROM split_values WHERE id = old.value_id; END""",
-    """CREATE TRIGGER delete_split_sums AFTER DELETE ON split_values BEGIN
-        DELETE FROM sums WHERE definition IN (SELECT key FROM definitions WHERE process_id = old.process_id)
+    f"""CREATE TRIGGER IF NOT EXISTS delete_split_sums AFTER DELETE ON split_values BEGIN
+        DELETE FROM sums WHERE definition IN (SELECT key FROM {VERSIONS} WHERE process_id = old.process_id)
             AND kind = 'split' AND name = CAST(old.id AS TEXT); END""",
 )

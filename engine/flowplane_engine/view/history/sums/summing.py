@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from heapq import nlargest
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
 
@@ -15,11 +15,10 @@ from flowplane_engine.view.history.sums.store import Sums, add_sums, read_log_ti
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.tables.gaps import list_gaps
 from flowplane_engine.view.history.tables.rows import to_json
-from flowplane_engine.view.performance import splits
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
 # The durations of completed instances by their keys. None is an unknown one.
 _Durations: TypeAlias = dict[int, int | None]
@@ -31,13 +30,13 @@ IS_SHOWN_STEP: Final = """role NOT IN ('process', 'hidden') AND NOT (role = 'con
     SELECT 1 FROM steps item WHERE (item.process_id, item.element_id) = (s.process_id, s.element_id)
         AND item.id > s.id AND item.definition = s.definition))"""
 _NEXT: Final = "SELECT max(instance), count(*) FROM (SELECT instance FROM unsummed ORDER BY 1 LIMIT ?)"
-_QUEUED: Final = "FROM unsummed CROSS JOIN instances ON key = instance WHERE instance <= ?"
+_IS_LISTED: Final = "instance IN (SELECT value FROM json_each(?))"
 _SUMMED_UNTIL: Final = f"coalesce((SELECT time FROM summed_logs WHERE id = key >> {PARTITION_SHIFT}), -1)"
 _END_REPLAYS: Final = """
 DELETE FROM summed_logs WHERE position <= (SELECT position FROM partitions WHERE id = summed_logs.id)"""
 _STARTS: Final = f"""
 SELECT definition, started_at / {FINEST_MS} * {FINEST_MS}, count(*)
-{_QUEUED} AND lacks_start AND started_at > {{summed_until}} AND {{is_timed}} GROUP BY 1, 2"""
+{{rows}} AND lacks_start AND started_at > {{summed_until}} AND {{is_timed}} GROUP BY 1, 2"""
 _ENDS: Final = f"""
 SELECT definition, ended_at / {FINEST_MS} * {FINEST_MS}, state = 'completed', json_group_array(key),
     json_group_array(iif({{is_timed}}, max(ended_at - started_at, 0), NULL))
@@ -47,58 +46,90 @@ _PASSES: Final = """
 SELECT step, json_group_array(duration), count(waiting), total(waiting), total(max(duration - waiting, 0)) FROM (
     SELECT step, iif({is_timed}, max(coalesce(completed_at, ended_at) - started_at, 0), NULL) AS duration,
         iif(taken_at AND {is_timed}, max(taken_at - started_at, 0), NULL) AS waiting
-    FROM json_each(?) it CROSS JOIN elements e ON e.instance = it.value
-    WHERE e.key != e.instance AND state != 'unknown' LIMIT -1
+    FROM {elements} WHERE e.key != e.instance AND state != 'unknown' LIMIT -1
 ) GROUP BY step"""
+_OF_INSTANCES: Final = "json_each(?) it CROSS JOIN elements e ON e.instance = it.value"
+_OMITTED: Final = "(SELECT key FROM omitted_elements) it CROSS JOIN elements e ON e.key = it.key"
 _KEEP_SLOWEST: Final = f"""
 DELETE FROM slow_instances WHERE instance IN (
     SELECT instance FROM slow_instances WHERE definition = ? AND slot = ?
     ORDER BY duration DESC LIMIT -1 OFFSET {MAX_SLOWEST})"""
 
 
-def sum_next(database: sqlite3.Connection) -> bool:
+class AddToSplit(Protocol):
+    """Adds completed instances to the sums of their variable's values."""
+
+    def __call__(
+        self, database: sqlite3.Connection, definition: int, slot: int, durations: _Durations, *, is_replayed: bool
+    ) -> None:
+        """With `is_replayed`, the other sums have these instances from before a rebuild."""
+
+
+def sum_next(database: sqlite3.Connection, add_to_split: AddToSplit) -> bool:
     """Add some of the instances that the sums lack, and return whether more may be left."""
     last_key, count = database.execute(_NEXT, (_AT_ONCE,)).fetchone()
     if count:
         with transaction(database):
-            _Summing(database).add_queued(last_key)
-            database.execute("DELETE FROM unsummed WHERE instance <= ?", (last_key,))
-            if count < _AT_ONCE:
-                database.execute(_END_REPLAYS)
+            _Summing(database, add_to_split).add_queued("instance <= ?", last_key)
+    if count < _AT_ONCE and is_replaying(database):
+        database.execute(_END_REPLAYS)
     return bool(count == _AT_ONCE)
 
 
-def split_earlier(database: sqlite3.Connection) -> bool:
-    """Split some instances that completed before their variable was chosen, and return whether more may be left."""
-    if not (unfinished := splits.list_unfinished(database)):
-        return False
-    with transaction(database):
-        _Summing(database).split(splits.take_earlier(database, unfinished[0], _AT_ONCE))
-    return True
+def is_replaying(database: sqlite3.Connection) -> bool:
+    """Return whether a rebuild may still bring instances that the sums have already."""
+    return bool(database.execute("SELECT 1 FROM summed_logs").fetchone())
+
+
+def sum_before_deletion(database: sqlite3.Connection, keys: list[int]) -> None:
+    """Add those of these instances that the sums lack, within the caller's transaction. No variable is read."""
+    listed = to_json(keys)
+    if database.execute(f"SELECT 1 FROM unsummed WHERE {_IS_LISTED}", (listed,)).fetchone():
+        _Summing(database).add_queued(_IS_LISTED, listed)
+
+
+def keep_omitted_steps(database: sqlite3.Connection, instance: int) -> None:
+    """Keep the times of `omitted_elements` for when their instance is summed, within the caller's transaction."""
+    query = "SELECT content FROM omitted_steps WHERE instance = ? AND name = ?"
+    for element_id, sums in _Summing(database).read_steps(_OMITTED):
+        earlier = [Sums.decode(content) for (content,) in database.execute(query, (instance, element_id))]
+        content = sum(earlier, sums).encode()
+        database.execute("REPLACE INTO omitted_steps VALUES (?, ?, ?)", (instance, element_id, content))
+
+
+def split_instances(database: sqlite3.Connection, keys: list[int], add_to_split: AddToSplit) -> None:
+    """Add completed instances to their split only, within the caller's transaction."""
+    _Summing(database, add_to_split).split(keys)
+
+
+def _skip_split(*_: object, **__: object) -> None:
+    """The instances then count among the other values."""
 
 
 class _Summing:
     """One transaction."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: sqlite3.Connection, add_to_split: AddToSplit = _skip_split) -> None:
         self._database = database
+        self._add_to_split = add_to_split
         self._now = read_log_time(database)
         # A start within a gap is the time of a snapshot, and would make the duration too short.
         outside = (f"started_at NOT BETWEEN {gap.since + 1} AND {gap.until}" for gap in list_gaps(database, "history"))
         self._is_timed = " AND ".join(outside) or "1"
 
-    def add_queued(self, last_key: int) -> None:
+    def add_queued(self, condition: str, value: object) -> None:
         database = self._database
+        rows = f"FROM unsummed CROSS JOIN instances ON key = instance WHERE {condition}"
         totals: defaultdict[tuple[int, int], Sums] = defaultdict(Sums)
         completed: defaultdict[tuple[int, int], _Durations] = defaultdict(dict)
         summed_until = "-1"
-        if database.execute("SELECT 1 FROM summed_logs").fetchone():
+        if is_replaying(database):
             summed_until = _SUMMED_UNTIL
-            self._add_replayed(last_key)
-        starts = _STARTS.format(is_timed=self._is_timed, summed_until=summed_until)
-        for definition, time, count in database.execute(starts, (last_key,)):
+            self._add_replayed(f"{rows} AND ended_at <= {summed_until}", value)
+        starts = _STARTS.format(rows=rows, is_timed=self._is_timed, summed_until=summed_until)
+        for definition, time, count in database.execute(starts, (value,)):
             totals[definition, find_stored_slot(time, self._now)].started += count
-        ends = self._read_ends(f"{_QUEUED} AND ended_at > {summed_until}", last_key)
+        ends = self._read_ends(f"{rows} AND ended_at > {summed_until}", value)
         for definition, time, is_completed, durations in ends:
             place = definition, find_stored_slot(time, self._now)
             if is_completed:
@@ -109,9 +140,10 @@ class _Summing:
         for (definition, slot), durations in completed.items():
             totals[definition, slot] += Sums.of_completed(list(durations.values()))
             self._add_steps(definition, slot, list(durations))
-            splits.add_instances(database, definition, slot, durations)
+            self._add_to_split(database, definition, slot, durations, is_replayed=False)
         for (definition, slot), sums in totals.items():
             add_sums(database, definition, "instance", slot, "", sums)
+        database.execute(f"DELETE FROM unsummed WHERE {condition}", (value,))
 
     def split(self, keys: list[int]) -> None:
         rows = "FROM instances NOT INDEXED WHERE key IN (SELECT value FROM json_each(?))"
@@ -119,15 +151,15 @@ class _Summing:
         for definition, time, _, durations in self._read_ends(rows, to_json(keys)):
             completed[definition, find_stored_slot(time, self._now)].update(durations)
         for (definition, slot), durations in completed.items():
-            splits.add_instances(self._database, definition, slot, durations)
+            self._add_to_split(self._database, definition, slot, durations, is_replayed=False)
 
-    def _add_replayed(self, last_key: int) -> None:
-        """The sums have these instances from before a rebuild, but the slowest ones and the splits have begun again."""
-        rows = f"{_QUEUED} AND ended_at <= {_SUMMED_UNTIL}"
-        for definition, time, is_completed, durations in self._read_ends(rows, last_key):
+    def _add_replayed(self, rows: str, value: object) -> None:
+        """The sums have these instances from before a rebuild, but the slowest ones and a new split have not."""
+        for definition, time, is_completed, durations in self._read_ends(rows, value):
             if is_completed:
                 self._keep_slowest(definition, time, durations)
-                splits.add_instances(self._database, definition, find_stored_slot(time, self._now), durations)
+                slot = find_stored_slot(time, self._now)
+                self._add_to_split(self._database, definition, slot, durations, is_replayed=True)
 
     def _read_ends(self, rows: str, value: object) -> Iterable[tuple[int, int, bool, _Durations]]:
         query = _ENDS.format(is_timed=self._is_timed, rows=rows)
@@ -144,7 +176,17 @@ class _Summing:
     def _add_steps(self, definition: int, slot: int, keys: list[int]) -> None:
         """All steps of a migrated instance count for the version in which it completed."""
         database = self._database
-        rows = database.execute(_PASSES.format(is_timed=self._is_timed), (to_json(keys),)).fetchall()
+        listed = to_json(keys)
+        for element_id, sums in self.read_steps(_OF_INSTANCES, listed):
+            add_sums(database, definition, "step", slot, element_id, sums)
+        if database.execute("SELECT 1 FROM omitted_steps").fetchone():
+            query = f"DELETE FROM omitted_steps WHERE {_IS_LISTED} RETURNING name, content"
+            for element_id, content in database.execute(query, (listed,)).fetchall():
+                add_sums(database, definition, "step", slot, element_id, Sums.decode(content))
+
+    def read_steps(self, elements: str, *values: object) -> Iterator[tuple[str, Sums]]:
+        database = self._database
+        rows = database.execute(_PASSES.format(is_timed=self._is_timed, elements=elements), values).fetchall()
         for step, durations, divided, waiting_ms, working_ms in rows:
             query = f"SELECT element_id, role FROM steps s WHERE id = ? AND {IS_SHOWN_STEP}"
             for element_id, role in database.execute(query, (step,)).fetchall():
@@ -153,4 +195,4 @@ class _Summing:
                     sums += Sums(divided=sums.durations.count, waiting_ms=sums.total_ms)
                 elif role != Role.CONTAINER:
                     sums += Sums(divided=divided, waiting_ms=waiting_ms, working_ms=working_ms)
-                add_sums(database, definition, "step", slot, element_id, sums)
+                yield element_id, sums
