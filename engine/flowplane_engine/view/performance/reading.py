@@ -24,7 +24,7 @@ _RUNNING: Final = "FROM instances WHERE definition = ?1 AND state = 'active'"
 _RUNNING_BETWEEN: Final = f"""
 SELECT count(*), (SELECT min(started_at) {_RUNNING} AND started_at > ?3) {_RUNNING} AND started_at BETWEEN ?2 AND ?3"""
 _STEPS: Final = f"SELECT id, element_id FROM steps s WHERE process_id = ? AND definition = ? AND {IS_SHOWN_STEP}"
-# The index has `waiting_since`, but that begins again after each incident.
+# `waiting_since` would begin again after each incident.
 _TOKENS: Final = "SELECT count(*), total(started_at), min(started_at) FROM elements WHERE step = ? AND ended_at IS NULL"
 _INSTANCE: Final = "key AS instance_key, ?2 AS version, started_at, ended_at"
 _OLDEST: Final = f"""

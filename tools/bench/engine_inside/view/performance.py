@@ -116,7 +116,7 @@ def _measure_answers(folder: Path) -> list[Figure]:
         usual = _compare(views, f"the performance of {SIZES[1]:,} instances, against {SIZES[0]:,}", 2)
         for size, view in views.items():
             _add_orders(view, range(size, size + size // 10), is_jam=True)
-        jam = _compare(views, "the same in a jam", None)
+        jam = _compare(views, "the same in a jam", 2)
     method = "the worst of median and 95th percentile at both sizes; log-normal durations"
     return [Figure("error of percentiles", max(errors), 2, "%", method), usual, jam]
 

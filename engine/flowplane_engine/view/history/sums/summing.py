@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from heapq import nlargest
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
@@ -168,7 +167,7 @@ class _Summing:
             yield definition, time, is_completed, dict(pairs)
 
     def _keep_slowest(self, definition: int, slot: int, durations: _Durations) -> None:
-        slowest = nlargest(MAX_SLOWEST, [(it, key) for key, it in durations.items() if it is not None])
+        slowest = sorted([(it, key) for key, it in durations.items() if it is not None])[-MAX_SLOWEST:]
         rows = [(key, definition, slot, duration) for duration, key in slowest]
         self._database.executemany("REPLACE INTO slow_instances VALUES (?, ?, ?, ?)", rows)
         self._database.execute(_KEEP_SLOWEST, (definition, slot))

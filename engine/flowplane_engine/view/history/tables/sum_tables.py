@@ -55,6 +55,10 @@ BEFORE_REBUILD: Final = (
 _OF_INSTANCES: Final = ("unsummed", "omitted_steps", "slow_instances", "split_members")
 # The triggers are stored, so that they also work after a rollback.
 STATEMENTS: Final = (
+    # With `started_at`, the tokens of a jam are summed in the index alone. It serves earlier releases as before.
+    "DROP INDEX IF EXISTS open_elements",
+    """CREATE INDEX open_elements ON elements (step, waiting_since, instance, ended_at, started_at)
+        WHERE ended_at IS NULL""",
     "CREATE INDEX slow_instances_by_slot ON slow_instances (definition, slot, duration)",
     "CREATE INDEX slow_instances_by_duration ON slow_instances (definition, duration, slot)",
     "CREATE INDEX IF NOT EXISTS split_values_by_process ON split_values (process_id)",
