@@ -40,6 +40,7 @@ COPY --from=frontend /opt/frontend/node_modules/@bpmn-io/form-js/dist/form-edito
 COPY --from=frontend /opt/frontend/node_modules/@bpmn-io/form-js/dist/form-viewer.umd.js node_modules/@bpmn-io/form-js/dist/form-viewer.umd.js
 COPY --from=frontend /opt/frontend/node_modules/camunda-bpmn-js/dist/assets node_modules/camunda-bpmn-js/dist/assets
 COPY --from=frontend /opt/frontend/node_modules/camunda-bpmn-js/dist/camunda-cloud-modeler.production.min.js node_modules/camunda-bpmn-js/dist/camunda-cloud-modeler.production.min.js
+COPY --from=frontend /opt/frontend/node_modules/camunda-bpmn-js/dist/camunda-platform-modeler.production.min.js node_modules/camunda-bpmn-js/dist/camunda-platform-modeler.production.min.js
 COPY --from=frontend /opt/frontend/node_modules/dmn-js/dist/assets node_modules/dmn-js/dist/assets
 COPY --from=frontend /opt/frontend/node_modules/dmn-js/dist/dmn-modeler.production.min.js node_modules/dmn-js/dist/dmn-modeler.production.min.js
 COPY billing billing

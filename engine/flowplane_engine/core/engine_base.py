@@ -152,7 +152,7 @@ class EngineBase:
         Raises:
             DueItemFailed: an item failed partway.
         """
-        self._job_limits.note_wakeup()
+        self._job_limits.note_due_check()
         self._due_items.process()
 
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:

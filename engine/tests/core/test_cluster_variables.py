@@ -5,6 +5,7 @@ import json
 import pytest
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.records.requests import ClusterVariable
+from tests.core.job_models import reading
 from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
 from tests.languages.bpmn import build as b
@@ -18,10 +19,6 @@ def scenario_with(*files, **values):
     for file in files:
         scenario.do(scenario.engine.deploy, [("model.bpmn", file)])
     return scenario
-
-
-def reading(source):
-    return b.process(b.start(), b.service_task("pay", inputs={"it": source}))
 
 
 def test_the_tenant_hides_the_global_value_and_an_instance_hides_both():

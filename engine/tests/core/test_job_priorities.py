@@ -6,15 +6,12 @@ import pytest
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.records.events import ProcessDeployed
 from msgspec.structs import replace
+from tests.core.job_models import model_with
 from tests.core.paging import Stores
 from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
-from tests.core.test_paging import Twins
+from tests.core.twins import Twins
 from tests.languages.bpmn import build as b
-
-
-def model_with(priority):
-    return b.process(b.start(), b.service_task("pay", extensions=b.job_priority(priority)))
 
 
 def open_earlier_version(priority):

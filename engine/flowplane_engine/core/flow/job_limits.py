@@ -88,7 +88,7 @@ class JobLimits:
         ]
         return min(filter(None, times), default=None)
 
-    def note_wakeup(self) -> None:
+    def note_due_check(self) -> None:
         """Note that the node is about to hand out jobs, and to call `settle`."""
         self._woken_at = self._state.now
 

@@ -43,7 +43,7 @@ def count_room(limit: JobAmount, amount: JobAmount) -> int:
 def plan_shares(limit: JobAmount, reports: Collection[ReportShare]) -> dict[int, JobAmount]:
     """Return the share that each partition should get."""
     shares = _divide(limit, limit, reports)
-    # A long job can keep a partition above its share for hours. The others then take turns with what is left.
+    # A long job can keep a partition above its share for hours. The others then alternate in using what is left.
     taken = []
     others = []
     for report in reports:

@@ -8,11 +8,11 @@ import pytest
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.requests import NO_JOBS, JobAmount
+from tests.core.job_models import model_with
 from tests.core.paging import Stores
 from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
-from tests.core.test_job_priorities import model_with
-from tests.core.test_paging import Twins
+from tests.core.twins import Twins
 from tests.seeds import seeds
 
 MODEL = model_with("=if rank = null then 0 else rank")
@@ -122,7 +122,7 @@ def test_waiting_work_uses_the_limit_and_no_partition_starves(limit, per_second,
     assert min(served[partition] for partition in busy) >= len(cluster.started) / 6
 
 
-def test_the_others_take_turns_with_what_long_jobs_leave():
+def test_the_others_alternate_with_what_long_jobs_leave():
     cluster = Workers(JobAmount(3))
     cluster.fill(2, 1)
     assert len(cluster.take_all()) == 2
@@ -229,7 +229,7 @@ def test_every_end_of_an_activation_frees_its_place_also_on_disk(tmp_path):
             (job,) = scenario.take("pay", 9)
 
 
-def test_the_engine_wakes_up_when_the_rate_allows_the_next_job_even_if_its_clock_was_set_back():
+def test_the_engine_wakes_up_when_the_rate_allows_the_next_job_even_if_its_clock_jumped_back():
     scenario = Scenario(MODEL)
     engine = scenario.engine
     scenario.do(engine.set_job_limit, "pay", JobAmount(0, 1))

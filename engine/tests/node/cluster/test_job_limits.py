@@ -5,7 +5,7 @@ import json
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.core.test_cluster_variables import reading
+from tests.core.job_models import reading
 from tests.node.cluster.nodes import Cluster
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient

@@ -103,3 +103,10 @@ class EchoServer(ThreadingHTTPServer):
     @property
     def paths(self):
         return [it["path"] for it in self.requests]
+
+
+def echo(inbound=None, **others):
+    """Return a model that responds with the variables of its instance."""
+    others = {"synchronousResponse": "true", "resultExpression": "=request"} | others
+    inbound = {"responseExpression": "={body: correlation.variables}"} | (inbound or {})
+    return process(start(extensions=webhook("echo", inbound, **others)), end())

@@ -1,12 +1,11 @@
 """Cluster variables, priorities and job limits on a real node, whose connectors run in another process."""
 
 import pytest
-from tests.core.test_job_priorities import model_with
+from tests.core.job_models import model_with
 from tests.languages.bpmn.build import process, start
 from tests.node.cluster.client import wait_until
 from tests.node.rest.client import assert_refused, result_of
-from tests.view.connectors.parts import REST, rest_task
-from tests.view.connectors.test_inbound import echo
+from tests.view.connectors.parts import REST, echo, rest_task
 
 pytestmark = pytest.mark.product
 

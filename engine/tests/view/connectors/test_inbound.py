@@ -8,7 +8,7 @@ from joserfc import jwk, jwt
 from tests.languages.bpmn.build import boundary, catch, end, message, process, receive_task, service_task, start
 from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
-from tests.view.connectors.parts import SECRET, webhook
+from tests.view.connectors.parts import SECRET, echo, webhook
 
 pytestmark = pytest.mark.product
 
@@ -16,13 +16,6 @@ KEY = "{{secrets.KEY}}"
 BASIC = {"auth.type": "BASIC", "auth.username": "ann", "auth.password": KEY}
 HMAC = {"shouldValidateHmac": "enabled", "hmacSecret": KEY, "hmacHeader": "X-Sign", "hmacAlgorithm": "sha_256"}
 BY_ID = {"correlationKeyExpression": "=request.body.id"}
-
-
-def echo(inbound=None, **others):
-    """Return a model that responds with the variables of its instance."""
-    others = {"synchronousResponse": "true", "resultExpression": "=request"} | others
-    inbound = {"responseExpression": "={body: correlation.variables}"} | (inbound or {})
-    return process(start(extensions=webhook("echo", inbound, **others)), end())
 
 
 def wait_for_end(client, key):
