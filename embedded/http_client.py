@@ -51,6 +51,10 @@ class UserClient:
     def submit(self, path: str, **fields: str) -> bool:
         """Submit a form. Return True if it was accepted, and False if it was shown again with errors."""
         self.page(path)
+        return self.post_form(path, **fields)
+
+    def post_form(self, path: str, **fields: str) -> bool:
+        """Submit a form of an earlier page to an address that has no page of its own. Return as `submit` does."""
         data = {**fields, "csrfmiddlewaretoken": self._csrf_token}
         response = self._session.post(
             f"{self.public_url}{path}", data=data, timeout=TIMEOUT_SECONDS, allow_redirects=False

@@ -2,6 +2,9 @@
 
 from urllib.parse import quote
 
+import pytest
+
+from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from tests.views import TASK_MODEL
 
@@ -35,7 +38,8 @@ def work_on_task(view, customer, cluster_id, shop, text):
 
 def _search_and_subscribe(view, customer, pages, text):
     view.expect(200, "POST", "task-columns", {"columns": [text]})
-    assert not view.submit("tasks", column=f"{text}..")
+    with pytest.raises(SetupError, match="returned 422"):
+        view.submit("tasks", column=f"{text}..")
     assert view.submit("tasks", column=text)
     assert text in view.expect(200, "GET", "task-options").text
     assert text in view.expect(200, "GET", f"tasks?search={quote(text)}&column=groups").text
@@ -44,6 +48,6 @@ def _search_and_subscribe(view, customer, pages, text):
     for path in ("task-colleagues", "task-counter", "task-mails"):
         view.expect(200, "GET", path)
     view.expect(200, "POST", "task-mails", {"is_subscribed": True})
-    assert view.submit("task-mails", is_subscribed="true")
+    assert customer.post_form(f"{pages}task-mails", is_subscribed="true")
     # The clock process has then read the counter, and queued the mail.
     wait_for(lambda: "has tasks for you" in customer.page("/notifications") or None, seconds=300, what="The counter")
