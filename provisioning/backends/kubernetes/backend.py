@@ -114,8 +114,9 @@ class KubernetesBackend:
         namespace = namespace_of(cluster_id)
 
         def find_timeline() -> int | None:
-            pod = self._api.get(POD, namespace, pod_of(node_id))
-            return None if pod is None else Pod(pod).timeline
+            # The documented role may list pods, but not get one.
+            pods = self._api.find(POD, namespace, fields=f"metadata.name={pod_of(node_id)}").items
+            return Pod(pods[0]).timeline if pods else None
 
         return read_usage(PodProxyClient(self._api, namespace, node_id), find_timeline)
 
