@@ -33,7 +33,7 @@ class ElementMark(NamedTuple):
 
 
 class StepTime(NamedTuple):
-    """A label on a step's lower edge, and its shade from 0 to 3."""
+    """A step's label, and its shade from 0 to 3."""
 
     text: str
     shade: int
@@ -91,6 +91,7 @@ def draw_picture(
     areas: list[PicturePart] = []
     edges: list[PicturePart] = []
     steps: list[PicturePart] = []
+    boundary_events = [find_bounds(it["box"]) for it in diagram["shapes"] if it["kind"] == "boundaryEvent"]
     for shape in diagram["shapes"]:
         part = PicturePart(shape["id"], draw_shape(shape), labels.find_lines(shape), title=shape["name"])
         if is_step(shape) and shape["id"] in counts:
@@ -101,7 +102,7 @@ def draw_picture(
             part.style = "later"
         box = shape["box"]
         if times and shape["id"] in times:
-            _add_time(part, box, times[shape["id"]])
+            _add_time(part, shape, times[shape["id"]], boundary_events)
         _add_marks(part, [shape["id"], *shape["hidden_ids"]], (box["x"] + box["width"], box["y"]), marks, links)
         (areas if is_area(shape) else steps).append(part)
     for edge in sorted(diagram["edges"], key=lambda edge: edge["id"] in taken):
@@ -126,15 +127,22 @@ def _add_marks(
         part.sign = TextLine(*at, sign) if sign else None
 
 
-def _add_time(part: PicturePart, box: Json, time: StepTime) -> None:
+def _add_time(part: PicturePart, shape: Json, time: StepTime, boundary_events: list[Rectangle]) -> None:
     part.style = f"{part.style} shade-{time.shade}".strip()
-    if time.text:
-        part.time_width = 6 * len(time.text) + 10
-        # The name of an event or a gateway stands right below it.
-        lift = 3 if box["width"] == box["height"] else 0
-        part.time = TextLine(
-            box["x"] + (box["width"] - part.time_width) // 2, box["y"] + box["height"] - lift, time.text
-        )
+    if not time.text:
+        return
+    box = shape["box"]
+    part.time_width = 6 * len(time.text) + 10
+    x = box["x"] + (box["width"] - part.time_width) // 2
+    y = box["y"] + box["height"]
+    if shape["kind"].endswith(("Event", "Gateway")):
+        # Its name stands right below it.
+        y -= 3
+    elif any(map(Rectangle(x, y - 7, x + part.time_width, y + 8).overlaps, boundary_events)):
+        # Boundary events are drawn over their activity, so the label moves into its upper right corner.
+        x = box["x"] + box["width"] - part.time_width - 4
+        y = box["y"] + 11
+    part.time = TextLine(x, y, time.text)
 
 
 def _add_counts(part: PicturePart, shape: Json, counts: Mapping[str, Json], unit: int) -> None:

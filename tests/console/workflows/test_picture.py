@@ -5,7 +5,7 @@ from itertools import combinations
 import pytest
 from django.template.loader import render_to_string
 
-from console.workflows.diagrams.picture import ElementMark, draw_picture
+from console.workflows.diagrams.picture import ElementMark, StepTime, draw_picture
 from console.workflows.diagrams.shapes import find_bounds, list_symbol_bounds
 from console.workflows.diagrams.symbols import TASK_SYMBOLS
 
@@ -82,3 +82,10 @@ def test_the_tokens_at_a_gateway_leave_its_name_readable(kind, tokens):
     (part,) = draw_picture(diagram, {"large": {"open_count": tokens, "incident_count": 0}}).parts
     assert (part.count.text, part.pile) == (f"{tokens:,}", "")
     assert part.count.y - part.count.size >= max(it.bounds.bottom for it in part.lines)
+
+
+def test_a_boundary_event_does_not_cover_the_time_of_its_task():
+    picture = draw_picture(make_diagram("Pay"), times={"task": StepTime("1 min 30 s", 1)})
+    (task,) = (it for it in picture.parts if it.time)
+    assert 0 < task.time.y + 8 < min(62, *(it.bounds.top for it in task.lines))
+    assert 0 < task.time.x < task.time.x + task.time_width < 100
