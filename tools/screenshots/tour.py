@@ -212,6 +212,7 @@ class ScreenshotWriter:
         """Save a screenshot at this viewport size."""
         page.set_viewport_size({"width": size[0], "height": size[1]})
         page.wait_for_timeout(300)
+        expect(page.locator(".htmx-request")).to_have_count(0)
         page.screenshot(path=self.folder / f"{name}.png", animations="disabled")
 
 
