@@ -176,6 +176,12 @@ class _Checks:
         self._brief.retry(self._client.shake_hands)
         if self._client.edge:
             return Outcome.WARNING, "It is valid at the edge’s internal address, but was not checked from outside."
+        if edge := settings.INTERNAL_EDGES.get(self._test.region_id):
+            # The console takes this way, on which another proxy may answer with its own certificate.
+            try:
+                self._brief.retry(replace(self._client, edge=edge).shake_hands)
+            except Temporary as error:
+                raise Permanent(f"{error.message} This is the edge in FLOWPLANE_INTERNAL_EDGES.") from error
         return Outcome.PASSED, "It is valid for that name, and comes from Flowplane’s authority."
 
     def _check_client(self) -> Finding:

@@ -92,6 +92,19 @@ def test_an_internal_edge_does_not_prove_the_public_address(settings, monkeypatc
     assert "restore" in checks_with(test, "passed")
 
 
+def test_the_public_address_does_not_hide_a_wrong_certificate_at_the_internal_edge(settings, monkeypatch):
+    def shake_hands(client):
+        if client.edge:
+            raise CertificateRejected("Self-signed.")
+
+    settings.INTERNAL_EDGES = {"pretend": ("edge", 26500)}
+    monkeypatch.setattr(temporary_cluster, "time", Mock(monotonic=Mock(side_effect=range(0, 10**6, 10))))
+    monkeypatch.setattr(SampleClient, "shake_hands", shake_hands)
+    test = run_self_test("pretend")
+    assert checks_with(test, "failed") == ["certificate"]
+    assert "FLOWPLANE_INTERNAL_EDGES" in test.results["certificate"]["message"]
+
+
 @pytest.mark.parametrize(("has_instances", "failed"), [(False, "volume"), (True, "restore")])
 def test_wrong_data_fails(monkeypatch, has_instances, failed):
     monkeypatch.setattr(SampleClient, "has_instance", Mock(return_value=has_instances))
