@@ -2,8 +2,8 @@
 #
 #   docker build --file Containerfile --tag registry.example/flowplane:0.4.0 .
 #
-# The testbed builds its image from this file too. tools/testbed/recipe.py lists the commands that RUN may use.
-ARG SUITE=bookworm
+# The quick tests check this file without building it. tests/tooling/recipe.py lists the commands that RUN may use.
+ARG SUITE=trixie
 
 FROM debian:${SUITE}-slim AS system
 # Flowplane's own backups need pg_dump and pg_restore. For a newer server, the chart has backup.postgresImage.
@@ -14,10 +14,17 @@ ARG PDF_PACKAGES="fonts-dejavu-core fonts-liberation fonts-wqy-microhei libharfb
 RUN apt-get update && apt-get install --yes --no-install-recommends ${PACKAGES} ${PDF_PACKAGES} \
     && rm -rf /var/lib/apt/lists/*
 
+# Debian's Go only fetches and verifies the release named here. Podman does not know the short name of Go's own image.
+FROM debian:${SUITE}-slim AS go
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates golang-go
+ENV GOTOOLCHAIN=go1.27.3 GOFLAGS=-gcflags=all=-dwarf=false GOGC=400
+
 # Helm renders the engines' chart. Go verifies every module with its checksum database; Helm's own hash is also pinned.
-FROM golang:1.26-${SUITE} AS helm
+FROM go AS helm
 ARG HELM=helm.sh/helm/v4/cmd/helm@v4.3.1
 ARG HELM_HASH=h1:UndCoLe9UPmNoL7IvWzaUXveL7T5t/ijoorEmgJdI9g=
+# Inlining Kubernetes' generated clients takes long, and rendering never calls them.
+ENV GOFLAGS="-gcflags=all=-dwarf=false '-gcflags=k8s.io/client-go/...=-dwarf=false -l'"
 RUN CGO_ENABLED=0 GOBIN=/opt/helm go install -trimpath -ldflags "-s -w" ${HELM} \
     && go version -m /opt/helm/helm > /tmp/modules && grep --fixed-strings ${HELM_HASH} /tmp/modules
 
@@ -29,7 +36,9 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 FROM system AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends python3-pip
 COPY requirements/runtime.txt /tmp/
-RUN pip install --no-deps --require-hashes --only-binary :all: --no-compile --target /opt/packages -r /tmp/runtime.txt
+# The file system is read-only in a pod, so Python would compile everything again at each start.
+RUN pip install --no-deps --require-hashes --only-binary :all: --no-compile --target /opt/packages -r /tmp/runtime.txt \
+    && python3 -m compileall -q -f --invalidation-mode unchecked-hash /opt/packages && chmod -R a+rX /opt/packages
 WORKDIR /srv/flowplane
 COPY --from=frontend /opt/frontend/node_modules/@fontsource-variable/recursive node_modules/@fontsource-variable/recursive
 COPY --from=frontend /opt/frontend/node_modules/@tabler/icons/LICENSE node_modules/@tabler/icons/LICENSE
@@ -55,9 +64,8 @@ COPY provisioning provisioning
 COPY tenants tenants
 COPY LICENSE NOTICE manage.py ./
 COPY container/flowplane /usr/local/bin/
-# The file system is read-only in a pod, so Python would compile everything again at each start.
-RUN python3 -m compileall -q -f --invalidation-mode unchecked-hash /opt/packages /srv/flowplane \
-    && chmod -R a+rX /opt/packages /srv/flowplane /usr/local/bin
+RUN python3 -m compileall -q -f --invalidation-mode unchecked-hash /srv/flowplane \
+    && chmod -R a+rX /srv/flowplane /usr/local/bin
 
 FROM system
 LABEL org.opencontainers.image.title="Flowplane" \

@@ -85,6 +85,9 @@ wheel: setup ## Build the wheels of Flowplane and its client into dist/
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m hatchling build --target wheel
 	cd client && ../$(BIN)/python -m hatchling build --target wheel --directory ../dist
 
+release: setup-release #: Build wheels, images, charts and the provider into dist/release, with SBOMs and checksums (root; TAG=v1.2.3; ARGS=--help)
+	@exec $(BIN)/python -m tools.release $(if $(TAG),--tag "$$TAG") $(ARGS)
+
 outdated: setup-release #: Report advisories and outdated pins (ARGS: options for OSV-Scanner)
 	@exec $(BIN)/python -m tools.release.report $(ARGS)
 

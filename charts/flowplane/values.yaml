@@ -262,8 +262,8 @@ backup:
   recipients: []
   # PersistentVolumeClaim for the files. Its file system needs hard links. Old files are never deleted.
   existingClaim: ""
-  # An image whose pg_dump and pg_restore the backup uses, such as postgres:17. They must be as new as the server.
-  # Empty: trial.postgres.image if that server is enabled, and otherwise Flowplane's own image, which has version 15.
+  # An image whose pg_dump and pg_restore the backup uses, such as postgres:18. They must be as new as the server.
+  # Empty: trial.postgres.image if that server is enabled, and otherwise Flowplane's own image, which has version 17.
   postgresImage: ""
   memoryMiB: 384
   cpuMillis: 100

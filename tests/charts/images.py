@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from tests.kubernetes import Namespace
-from tools.testbed.recipe import Recipe
+from tests.tooling.recipe import Recipe
 
 LIST_WHEELS = """
 import re, sys

@@ -6,8 +6,8 @@ import pytest
 
 from tests.charts.images import check_pod
 from tests.charts.installations import POD, Installation
+from tests.tooling.recipe import read_recipe
 from tools.testbed.engine_image import CONTAINERFILE
-from tools.testbed.recipe import read_recipe
 
 
 @pytest.mark.kubernetes

@@ -128,4 +128,4 @@ def test_backup_with_older_programs_names_the_value_to_set(installation: Namespa
     installation.kubectl("create", "-f", "-", objects=json.dumps(job))
 
     installation.kubectl("wait", "--for=condition=failed", "job/older", "--timeout=300s")
-    assert "set backup.postgresImage to postgres:17" in installation.kubectl("logs", "job/older")
+    assert "set backup.postgresImage to postgres:18" in installation.kubectl("logs", "job/older")

@@ -36,13 +36,13 @@ from tests.kubernetes import KubectlError, Kubernetes, Namespace, eventually
 from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.kubernetes_harness import node_address
 from tests.provisioning.backends.tokens import EngineClient
+from tests.tooling.recipe import read_recipe
 from tools.screenshots.sample_monitors import DEFINITIONS, send_sample_events
 from tools.screenshots.sample_orders import SampleShop
 from tools.testbed.bed import NODE_ADDRESS
 from tools.testbed.build import find_helm_version
 from tools.testbed.engine_image import REPOSITORY
 from tools.testbed.product import CONTAINERFILE
-from tools.testbed.recipe import read_recipe
 
 # Requires the Flowplane image, which `make test-kubernetes-long` or `python -m tools.testbed product` builds.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]

@@ -1,10 +1,11 @@
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
 
-from tools.testbed.cache import build_cached, read_files
+from tools.testbed.cache import build_cached, drop_superseded, read_files
 
 
 def test_same_inputs_are_built_once(tmp_path: Path) -> None:
@@ -31,3 +32,14 @@ def test_renaming_a_file_changes_the_inputs(tmp_path: Path) -> None:
     before = read_files(tmp_path)
     (tmp_path / "one").rename(tmp_path / "two")
     assert read_files(tmp_path) != before
+
+
+def test_only_old_versions_of_the_same_folder_are_dropped(tmp_path: Path) -> None:
+    for name in ("engine-images-used", "engine-images-old", "programs-old"):
+        (tmp_path / name).mkdir()
+        os.utime(tmp_path / name, (0, 0))
+    (tmp_path / "engine-images-recent").mkdir()
+
+    drop_superseded(tmp_path / "engine-images-used")
+
+    assert {path.name for path in tmp_path.iterdir()} == {"engine-images-used", "engine-images-recent", "programs-old"}

@@ -14,10 +14,10 @@ from django.conf import settings
 from embedded.installing.log_server import MODULE, MODULE_HASH, TOOLCHAIN, VERSION
 from embedded.setup import CHECKOUT
 from tests.sources import list_imports
-from tools.testbed import assembly, engine_image, product
+from tests.tooling.containerfile import read_instructions
+from tests.tooling.recipe import GoProgram, Recipe, list_files, read_recipe
+from tools.testbed import base_images, engine_image, product
 from tools.testbed.build import HELM, find_helm_version
-from tools.testbed.containerfile import read_instructions
-from tools.testbed.recipe import GoProgram, Recipe, read_recipe
 
 # A folder -> the packages that it imports only for the demo, or to build the wheel. An image does neither.
 OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/packaging": {"hatchling"}}
@@ -40,7 +40,7 @@ def recipe() -> Recipe:
 
 def list_paths(recipe: Recipe) -> set[PurePosixPath]:
     """Return the image's files from the checkout, and their folders."""
-    files = {target for _, target in assembly.list_files(recipe)}
+    files = {target for _, target in list_files(recipe)}
     folders = {file.parent for file in files}
     return {*files, *folders, *(parent for folder in folders for parent in folder.parents)}
 
@@ -52,6 +52,17 @@ def test_build_context_is_exactly_what_is_copied(containerfile: Path) -> None:
     first, *allowed, last = containerfile.with_suffix(".dockerignore").read_text().split()
     assert (first, last) == ("*", "**/__pycache__")
     assert allowed == [f"!{source}" for source in sorted(copied)]
+
+
+@both
+def test_every_base_image_has_a_stand_in_and_no_argument_chooses_a_stage(containerfile: Path) -> None:
+    """Podman knows the short names of these two images, and buildah 1.28 skips a stage that an argument chooses."""
+    known = {base_images.DEBIAN, base_images.NODE}
+    text = containerfile.read_text()
+    assert f"ARG SUITE={base_images.SUITE}\n" in text
+    for base, stage in re.findall(r"^FROM (\S+)(?: AS (\S+))?", text, re.MULTILINE):
+        assert base.replace("${SUITE}", base_images.SUITE) in known
+        known.add(stage)
 
 
 @both
@@ -68,7 +79,7 @@ def test_every_import_is_in_the_image(containerfile: Path) -> None:
     assert set(recipe.locks) <= set(python_path)
     copied = {path.stem for path in list_paths(recipe) if path.parent in python_path}
     available = {*sys.stdlib_module_names, *from_wheels, *copied}
-    sources = [source for source, _ in assembly.list_files(recipe) if source.suffix == ".py"]
+    sources = [source for source, _ in list_files(recipe) if source.suffix == ".py"]
     missing = {source: list_imports(source) - available - OPTIONAL.get(source.parent, set()) for source in sources}
     assert {source: names for source, names in missing.items() if names} == {}
 
@@ -104,7 +115,7 @@ def test_image_has_the_paths_that_the_chart_uses(recipe: Recipe) -> None:
 
 def test_flowplane_and_the_testbeds_helm_are_on_the_path(recipe: Recipe) -> None:
     folder = PurePosixPath(recipe.image.variables["PATH"].split(":")[0])
-    assert recipe.programs == {folder / settings.HELM: GoProgram(f"{HELM}@{find_helm_version()}")}
+    assert recipe.programs == {folder / settings.HELM: GoProgram(f"{HELM}@{find_helm_version()}", TOOLCHAIN)}
     assert recipe.files[folder / "flowplane"].stat().st_mode & 0o100
     assert recipe.resolve("flowplane/__main__.py") in list_paths(recipe)
 

@@ -1,4 +1,4 @@
-"""The testbed reads a Containerfile as a container engine would, or says which line it cannot reproduce."""
+"""The tests read a Containerfile as a container engine would, or say which line they cannot reproduce."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
-from tools.testbed.recipe import Recipe, Wheels, read_recipe
+from tests.tooling.recipe import Recipe, Wheels, read_recipe
 
 FROM = "FROM debian:bookworm-slim"
 PIP = "pip install --no-deps --require-hashes --only-binary :all: --no-compile"

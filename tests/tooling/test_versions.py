@@ -14,8 +14,9 @@ from embedded.setup import CHECKOUT
 from provisioning.domain.releases import CURRENT_RELEASE, version_order
 from tests.engine_releases import LAST_COMMITS, LATER_RELEASE
 from tests.released.commits import RELEASED_COMMITS
+from tests.tooling.recipe import read_recipe
 from tools.testbed import engine_image, product
-from tools.testbed.recipe import VERSION_LABEL, read_recipe
+from tools.testbed.buildah import VERSION_LABEL
 
 
 def find_all(pattern: str, name: str | Path) -> list[str]:

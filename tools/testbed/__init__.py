@@ -1,4 +1,4 @@
-"""A real single-machine Kubernetes for tests, built only from package registries and without a container engine.
+"""A real single-machine Kubernetes for tests, built only from package registries and without a container daemon.
 
 It has these tiers:
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shutil
+import time
 from pathlib import Path
 from tempfile import mkdtemp
 from typing import TYPE_CHECKING
@@ -13,6 +14,8 @@ from tools.testbed.steps import step
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
+
+KEPT_SECONDS = 24 * 3600
 
 
 def build_cached(cache: Path, name: str, inputs: Iterable[bytes], build: Callable[[Path], None]) -> Path:
@@ -36,6 +39,17 @@ def build_cached(cache: Path, name: str, inputs: Iterable[bytes], build: Callabl
         finally:
             _remove(unfinished)
     return folder
+
+
+def drop_superseded(folder: Path) -> None:
+    """Delete other versions of a large cached folder. Those of the last day stay, for other checkouts."""
+    folder.touch()
+    name = folder.name.rpartition("-")[0]
+    for other in folder.parent.glob(f"{name}-*"):
+        with contextlib.suppress(FileNotFoundError):
+            if other.stat().st_mtime < time.time() - KEPT_SECONDS:
+                # The rename keeps a half-deleted folder from counting as built.
+                _remove(other.rename(other.with_name(f".unfinished-{other.name}")))
 
 
 def read_files(folder: Path) -> list[bytes]:

@@ -1,17 +1,15 @@
-"""The engine's image as engine/Containerfile describes it."""
+"""The engine's image, built from engine/Containerfile, and two variants of it."""
 
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from embedded.setup import CHECKOUT
 from provisioning.domain.releases import CURRENT_RELEASE
-from tools.testbed import assembly, layers, oci
-from tools.testbed.cache import build_cached
-from tools.testbed.recipe import VERSION_LABEL, Recipe, read_recipe
+from tools.testbed import base_images, oci
+from tools.testbed.buildah import VERSION_LABEL, Buildah, read_context
+from tools.testbed.cache import build_cached, drop_superseded
 
 REPOSITORY = "localhost/flowplane-engine"
 # The same code under two numbers, for tests of upgrades.
@@ -19,39 +17,36 @@ RELEASES = (CURRENT_RELEASE, re.sub(r"\d+$", lambda patch: str(int(patch[0]) + 1
 # This image can be pulled, but its program fails, for tests of rollbacks.
 FAILING_TAG = "failing"
 CONTAINERFILE = CHECKOUT / "engine" / "Containerfile"
+VERSION_FILE = "/opt/engine/flowplane_engine/__init__.py"
 
 
-def provide(cache: Path) -> list[Path]:
-    """Return the archives to import, in order. An engine source change rebuilds only the last, small one.
+def provide(cache: Path) -> Path:
+    """Return the archive to import.
 
     Raises:
-        SetupError: the Containerfile cannot be reproduced, or a package or a wheel cannot be downloaded.
+        SetupError: a step of the Containerfile has failed, or a package cannot be downloaded.
     """
-    recipe = read_recipe(CONTAINERFILE)
-    base_layers = assembly.provide_base_layers(cache, recipe)
-    base = layers.provide_base(cache, "engine-base", base_layers)
+    builder = base_images.provide_builder(cache)
 
     def build(folder: Path) -> None:
-        with TemporaryDirectory(dir=folder) as scratch:
-            images = [
-                replace(
-                    recipe.image,
-                    name=f"{REPOSITORY}:{release}",
-                    layers=[*base_layers, _write_code(recipe, Path(scratch), release)],
-                    labels={**recipe.image.labels, VERSION_LABEL: release},
-                )
-                for release in RELEASES
-            ]
-            images.append(replace(images[-1], name=f"{REPOSITORY}:{FAILING_TAG}", entrypoint=["false"]))
-            oci.write_archive(folder / oci.ARCHIVE, images, without=base_layers)
+        builder.build(CONTAINERFILE, f"{REPOSITORY}:{CURRENT_RELEASE}")
+        _derive_variants(builder)
+        builder.write_archive(folder / oci.ARCHIVE, [f"{REPOSITORY}:{tag}" for tag in (*RELEASES, FAILING_TAG)])
 
-    inputs = [bytes(base), Path(__file__).read_bytes(), *assembly.read_inputs(recipe)]
-    return [base, build_cached(cache, "engine-images", inputs, build) / oci.ARCHIVE]
+    inputs = [bytes(builder.storage), Path(__file__).read_bytes(), *read_context(CONTAINERFILE)]
+    built = build_cached(cache, "engine-images", inputs, build)
+    drop_superseded(built)
+    return built / oci.ARCHIVE
 
 
-def _write_code(recipe: Recipe, scratch: Path, release: str) -> Path:
-    root = scratch / release
-    assembly.copy_files(recipe, root)
-    (package,) = root.rglob("flowplane_engine/__init__.py")
-    package.write_text(re.sub(r'(?<=__version__ = ")[^"]+', release, package.read_text()))
-    return assembly.write_code_layer(root, scratch / f"{release}.tar")
+def _derive_variants(builder: Buildah) -> None:
+    later = RELEASES[1]
+    renumber = f's/^__version__ = .*/__version__ = "{later}"/'
+    with builder.open_container(f"{REPOSITORY}:{CURRENT_RELEASE}") as container:
+        as_root = ("run", "--user=0", container, "--")
+        builder.run(*as_root, "sed", "--in-place", renumber, VERSION_FILE)
+        builder.run(*as_root, "python3", "-m", "compileall", "-f", "--invalidation-mode=unchecked-hash", VERSION_FILE)
+        builder.run("config", f"--label={VERSION_LABEL}={later}", container)
+        builder.run("commit", container, f"{REPOSITORY}:{later}")
+        builder.run("config", '--entrypoint=["false"]', container)
+        builder.run("commit", container, f"{REPOSITORY}:{FAILING_TAG}")

@@ -1,4 +1,4 @@
-"""The pod images, built locally without a registry or a container engine."""
+"""The pod images, built locally without a registry or a daemon."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ EDGE_USER = 1001
 
 
 def provide(cache: Path, programs: Programs) -> list[Path]:
-    """Return the archives that every real node imports, building them on first use (about two minutes).
+    """Return the archives that every real node imports, building them on first use (some minutes).
 
     Raises:
         SetupError: a package cannot be downloaded.
@@ -31,7 +31,7 @@ def provide(cache: Path, programs: Programs) -> list[Path]:
     def build(folder: Path) -> None:
         _write_images(folder, root, programs)
 
-    return [build_cached(cache, "images", inputs, build) / oci.ARCHIVE, *engine_image.provide(cache)]
+    return [build_cached(cache, "images", inputs, build) / oci.ARCHIVE, engine_image.provide(cache)]
 
 
 def _write_images(folder: Path, base: Path, programs: Programs) -> None:

@@ -1,6 +1,6 @@
 """Work out what a Containerfile puts into its image, without running it.
 
-Anything that the testbed cannot reproduce is an error. Otherwise tests would pass on another image than users build.
+The quick tests use this to find a missing file without a build, and the Kubernetes tests compare it with real pods.
 """
 
 from __future__ import annotations
@@ -15,18 +15,17 @@ from pathlib import Path, PurePosixPath
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT
-from tools.testbed.containerfile import Instruction, read_instructions
+from tests.tooling.containerfile import Instruction, read_instructions
 from tools.testbed.oci import Image
 
-VERSION_LABEL = "org.opencontainers.image.version"
-
 # The commands that RUN may use, joined by &&.
+UNLESS_EQUAL = r"test (\w+) = (\w+) \|\| (.+)"
 INSTALL_PACKAGES = r"apt-get install --yes --no-install-recommends ([a-z0-9][a-z0-9 .+-]*)"
 INSTALL_WHEELS = r"pip install --no-deps --require-hashes --only-binary :all: --no-compile --target (\S+) -r (\S+)"
 INSTALL_FRONTEND = r"npm ci --ignore-scripts --no-audit --no-fund"
 # Go names a program after its path's last part, unless that is a major version.
 INSTALL_PROGRAM = r'CGO_ENABLED=0 GOBIN=(\S+) go install -trimpath -ldflags "-s -w" (\S+?/([^/]+)(?:/v\d+)?@v\S+)'
-# These add nothing to a recipe. The testbed compiles all Python code, and makes all files readable.
+# These add nothing to a recipe.
 HOUSEKEEPING = (
     r"apt-get update",
     r"rm -rf /var/lib/apt/lists/\*",
@@ -49,7 +48,7 @@ class GoProgram:
     """A program compiled from `path@version`.
 
     Attributes:
-        toolchain: the release of Go, such as "go1.27.3", if the stage's base image names an exact one.
+        toolchain: the release of Go, such as "go1.27.3", if the stage names one.
     """
 
     package: str
@@ -75,12 +74,6 @@ class Recipe:
         return self.base.removeprefix("debian:").removesuffix("-slim")
 
     @property
-    def toolchain(self) -> str:
-        """The exact release of Go that the base image names, or an empty string."""
-        found = re.match(r"golang:(\d+\.\d+\.\d+)", self.base)
-        return f"go{found[1]}" if found else ""
-
-    @property
     def files(self) -> dict[PurePosixPath, Path]:
         return {target: content for target, content in self.contents.items() if isinstance(content, Path)}
 
@@ -101,7 +94,7 @@ def read_recipe(containerfile: Path) -> Recipe:
     """Return the last stage, with the checkout as the build context.
 
     Raises:
-        SetupError: the testbed cannot reproduce an instruction. The message names its line.
+        SetupError: the tests cannot reproduce an instruction. The message names its line.
     """
     stages: dict[str, Recipe] = {}
     start = Instruction("FROM", "", str(containerfile))
@@ -123,6 +116,14 @@ def read_recipe(containerfile: Path) -> Recipe:
     if not re.fullmatch(r"debian:[a-z]+-slim", stage.base):
         raise start.error("the last stage must be based on debian:SUITE-slim, which the testbed builds from packages.")
     return stage
+
+
+def list_files(recipe: Recipe) -> Iterator[tuple[Path, PurePosixPath]]:
+    """Yield each file that comes from the checkout, with its path in the image. Bytecode is left out."""
+    for target, source in recipe.files.items():
+        for path in (source, *sorted(source.rglob("*"))):
+            if path.is_file() and "__pycache__" not in path.relative_to(source).parts:
+                yield path, target / path.relative_to(source)
 
 
 def _configure(stage: Recipe, instruction: Instruction) -> Image:
@@ -156,7 +157,10 @@ def _run(stage: Recipe, command: str, instruction: Instruction) -> None:
             raise instruction.error(f"this stage has no {stage.resolve(name)}. COPY it first.")
         return source
 
-    if found := re.fullmatch(INSTALL_PACKAGES, command):
+    if found := re.fullmatch(UNLESS_EQUAL, command):
+        if found[1] != found[2]:
+            _run(stage, found[3], instruction)
+    elif found := re.fullmatch(INSTALL_PACKAGES, command):
         stage.packages += found[1].split()
     elif found := re.fullmatch(INSTALL_WHEELS, command):
         stage.contents[stage.resolve(found[1])] = Wheels(find_copied(found[2]))
@@ -164,7 +168,9 @@ def _run(stage: Recipe, command: str, instruction: Instruction) -> None:
         # `make setup` has run the same command in the checkout.
         stage.contents[stage.resolve("node_modules")] = find_copied("package-lock.json").with_name("node_modules")
     elif found := re.fullmatch(INSTALL_PROGRAM, command):
-        stage.contents[stage.resolve(found[1]) / found[3]] = GoProgram(found[2], stage.toolchain)
+        stage.contents[stage.resolve(found[1]) / found[3]] = GoProgram(
+            found[2], stage.image.variables.get("GOTOOLCHAIN", "")
+        )
     elif not any(re.fullmatch(pattern, command) for pattern in HOUSEKEEPING):
         raise _unsupported(command, instruction)
 
@@ -203,4 +209,4 @@ def _select(context: Mapping[PurePosixPath, Content], source: PurePosixPath) -> 
 
 
 def _unsupported(text: str, instruction: Instruction) -> SetupError:
-    return instruction.error(f"the testbed cannot reproduce `{text}`. Add support for it to tools/testbed/recipe.py.")
+    return instruction.error(f"the tests cannot reproduce `{text}`. Add support for it to tests/tooling/recipe.py.")

@@ -1,0 +1,35 @@
+name: Release
+
+on:
+  push:
+    tags: ["v*", "engine-v*", "client-v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - run: sudo make release TAG="$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v6
+        with: {name: release, path: dist/release, if-no-files-found: error}
+
+  # Only this job may write, and it runs none of the build's tools. A maintainer publishes the draft.
+  draft:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with: {name: release}
+      - run: sha256sum --check SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "CHANGELOG.md lists the changes." ./*
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
