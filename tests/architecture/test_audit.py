@@ -41,6 +41,8 @@ WITHOUT_EVENT = {
     "/closures/<uuid:closure_id>": "shows the report",
     "/invitations/<str:token>": "shows the invitation",
     "/clusters/<uuid:cluster_id>/view/decoder": "changes nothing but a cookie",
+    "/clusters/<uuid:cluster_id>/view/editor/check": "shows a preview",
+    "/clusters/<uuid:cluster_id>/view/migration-report": "shows a preview",
     "/clusters/new/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/archive/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/move/plan": "shows a preview",
