@@ -58,7 +58,7 @@ route = Router[ViewRequest]()
 class InstanceVariableQuery(PageQuery, kw_only=True):
     """Which of an instance's variables are wanted."""
 
-    search: Annotated[str, about("A part of the name, in upper or lower case.", blank=True, since="1.8.0")] = ""
+    search: Annotated[str, about("A part of the name, in upper or lower case.", since="1.8.0")] = ""
 
 
 @route("GET", "instances/{instance_key}")
