@@ -31,7 +31,7 @@ _all_applied = Event()
 
 
 @dataclass(frozen=True, slots=True)
-class Check:
+class HealthCheck:
     """The result of one readiness check."""
 
     is_ok: bool
@@ -68,16 +68,16 @@ def readyz(request: HttpRequest) -> HttpResponse:
     return JsonResponse(body, status=200 if is_ok else 503)
 
 
-def run_checks() -> dict[str, Check]:
+def run_checks() -> dict[str, HealthCheck]:
     """Return all checks by name. If the database is unavailable, return only that check."""
     try:
         with transaction.atomic():
             as_system()
             migrations = _check_migrations()
             if not migrations.is_ok:
-                return {"database": Check(True, "The database is available."), "migrations": migrations}
+                return {"database": HealthCheck(True, "The database is available."), "migrations": migrations}
             return {
-                "database": Check(True, "The database is available."),
+                "database": HealthCheck(True, "The database is available."),
                 "migrations": migrations,
                 "turns": _check_reconciliation(),
                 "mail": _check_mail(),
@@ -86,15 +86,15 @@ def run_checks() -> dict[str, Check]:
                 "regions": _check_regions(),
             }
     except DatabaseError:
-        return {"database": Check(False, "The database is unavailable. Check the PostgreSQL log.")}
+        return {"database": HealthCheck(False, "The database is unavailable. Check the PostgreSQL log.")}
 
 
-def _check_migrations() -> Check:
+def _check_migrations() -> HealthCheck:
     if pending := _pending_migrations():
-        return Check(
+        return HealthCheck(
             False, f"{pending} database migrations are missing. Run `flowplane database migrate` as the owner role."
         )
-    return Check(True, "All migrations are applied.")
+    return HealthCheck(True, "All migrations are applied.")
 
 
 def _pending_migrations() -> int:
@@ -108,51 +108,51 @@ def _pending_migrations() -> int:
     return pending
 
 
-def _check_reconciliation() -> Check:
+def _check_reconciliation() -> HealthCheck:
     _, seconds = measure_wait(Cluster.objects.filter(due_at__lte=Now()), "due_at")
     if seconds > MAX_OVERDUE_RECONCILE_SECONDS:
-        return Check(
+        return HealthCheck(
             False,
             f"An engine cluster has waited {seconds:.0f} s to be reconciled "
             f"(limit: {MAX_OVERDUE_RECONCILE_SECONDS:.0f} s). Check that the worker and clock processes are running.",
         )
-    return Check(
+    return HealthCheck(
         True, f"No engine cluster has waited more than {MAX_OVERDUE_RECONCILE_SECONDS:.0f} s to be reconciled."
     )
 
 
-def _check_mail() -> Check:
+def _check_mail() -> HealthCheck:
     _, seconds = measure_wait(mail.backlog(), "created_at")
     if seconds > MAX_UNSENT_MAIL_SECONDS:
-        return Check(
+        return HealthCheck(
             False,
             f"A mail has waited {seconds:.0f} s to be sent (limit: {MAX_UNSENT_MAIL_SECONDS:.0f} s). Check the mail "
             "server and the worker's log.",
         )
-    return Check(True, f"No mail has waited more than {MAX_UNSENT_MAIL_SECONDS:.0f} s to be sent.")
+    return HealthCheck(True, f"No mail has waited more than {MAX_UNSENT_MAIL_SECONDS:.0f} s to be sent.")
 
 
-def _check_installation() -> Check:
+def _check_installation() -> HealthCheck:
     """Report a stale database without failing: paused work waits for an operator, and all other work continues."""
     if stale_database.is_stale():
-        return Check(
+        return HealthCheck(
             True,
             "This database is stale: a region has seen a newer one. Clusters that differ from their desired state, "
             "and all deletions, wait for an operator. See “Installations” on the operator site.",
         )
-    return Check(True, "No region has seen a newer database.")
+    return HealthCheck(True, "No region has seen a newer database.")
 
 
-def _check_broker() -> Check:
+def _check_broker() -> HealthCheck:
     """Report a Redis outage without failing, because Redis only speeds work up."""
     if workqueue.is_broker_reachable():
-        return Check(True, "Redis is available.")
-    return Check(
+        return HealthCheck(True, "Redis is available.")
+    return HealthCheck(
         True, "Redis is unavailable, so the clock process does all work, more slowly. The worker's log has the cause."
     )
 
 
-def _check_regions() -> Check:
+def _check_regions() -> HealthCheck:
     """Report region problems without failing: other regions still work, and engines keep running."""
     warnings, ages = [], []
     for region in selectors.regions():
@@ -162,7 +162,7 @@ def _check_regions() -> Check:
         elif age is not None:
             ages.append(f"{region.slug} {age:.0f} s ago")
     message = f"Warnings: {'; '.join(warnings)}." if warnings else "All regions are reachable."
-    return Check(True, f"{message} Last watch update: {', '.join(ages)}." if ages else message)
+    return HealthCheck(True, f"{message} Last watch update: {', '.join(ages)}." if ages else message)
 
 
 def _region_warning(region: Region, watch_age_seconds: float | None) -> str:

@@ -17,7 +17,10 @@ FOR_OPERATORS = re.compile(
     r"|`flowplane \w|runbook|docs/|kubeconfig|Helm|[Tt]he chart|region.s values|\b[Mm]ount |s3:[A-Z]"
     r"|See its log|log names|claim and pod|storage class|MiB free|\{format_message\("
 )
-OPERATORS_FILES = re.compile(r"/(admin|operator|management|migrations)/|billing/selectors/tax_sources\.py")
+# Only operators can start a region's self-test, or read its report.
+OPERATORS_FILES = re.compile(
+    r"/(admin|operator|management|migrations)/|/self_tests\b|billing/selectors/tax_sources\.py"
+)
 # Their sentences are built apart from the region's error or the log line that carries them.
 INDIRECT = {
     "provisioning/backends/engine/stores/store.py",

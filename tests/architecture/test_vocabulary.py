@@ -61,6 +61,7 @@ EXTERNAL_NAMES_IN = {
     "engine/flowplane_engine/node/partitions/background.py": {"wakeup"},
     "engine/tests/languages/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},
+    "tests/charts/trial/test_page.py": {"plan type"},
     "tests/e2e/test_terraform.py": {"plan type"},
     "tests/provisioning/sizes.py": {"brokers"},
     "provisioning/api/schemas/backups.py": {"brokers"},
