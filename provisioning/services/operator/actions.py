@@ -83,6 +83,11 @@ class OperatorAction:
         return self.released_action or f"operator.{self.target}.{self.name.replace('-', '_')}_requested"
 
 
+def _request_self_test(run: ActionRun, region: Region) -> None:
+    self_tests.request(region)
+    run.notes.append("The results appear on the region’s page.")
+
+
 def _restart(run: ActionRun, row: Cluster) -> None:
     if row.size.replication_factor > 1 and not read.last_observed(row).available:
         run.notes.append(
@@ -293,7 +298,7 @@ ACTIONS = (
     OperatorAction(
         Region,
         "self-test",
-        self_tests.request,
+        _request_self_test,
         title="Test region",
         sentence="asked to test the region",
         description="Flowplane starts a temporary cluster of the smallest size, checks what teams will need, and "

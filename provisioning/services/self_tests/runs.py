@@ -18,7 +18,6 @@ from common.errors import Conflict
 from provisioning.domain.self_tests import Check, CheckResult, Outcome
 from provisioning.models import Channel, Region, SelfTest, Size
 from provisioning.services import stale_database
-from provisioning.services.operator.run import ActionRun
 from provisioning.services.orphans import NEW_CLUSTER_GRACE
 from provisioning.services.self_tests.checks import run_checks
 from provisioning.services.self_tests.cleanup import delete_resources
@@ -48,10 +47,9 @@ class RunOptions:
     on_wait: Callable[[str], None] = lambda _reason: None
 
 
-def request(run: ActionRun, region: Region) -> None:
+def request(region: Region) -> None:
     """Queue a test for the clock process. Raises `Conflict` if the region cannot be tested now."""
     _queue(region.pk)
-    run.notes.append("The results appear on the region’s page.")
 
 
 def run_now(region: Region, options: RunOptions) -> SelfTest:
