@@ -74,6 +74,8 @@ def test_every_imported_package_is_declared(project: str) -> None:
     sources = {path for package in packages for path in (CHECKOUT / project / package).rglob("*.py")}
     # Only pytest loads its plugin.
     sources -= {CHECKOUT / "engine/flowplane_engine/pytest_plugin/__init__.py"}
+    # The console only offers these for download.
+    sources -= set((CHECKOUT / "console/sample_files").glob("*.py"))
     imported = set().union(*map(list_imports, sources)) - {*sys.stdlib_module_names, *packages, "flowplane_shared"}
     wheels = packages_distributions()
     assert {name for name in imported if not declared & {*map(canonicalize_name, wheels.get(name, ()))}} == set()

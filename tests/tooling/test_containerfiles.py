@@ -22,7 +22,7 @@ from tools.testbed.build import HELM, find_helm_version
 # A folder -> the packages that it imports only for the demo, or to build the wheel. An image does neither.
 OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/packaging": {"hatchling"}}
 # The console only shows these programs. Customers run them.
-OPTIONAL[CHECKOUT / "console/sample_files"] = {"pyzeebe"}
+OPTIONAL[CHECKOUT / "console/sample_files"] = {"camunda", "pyzeebe"}
 # An extra, which a build argument adds.
 OPTIONAL[CHECKOUT / "engine/flowplane_engine/view/monitors/comparison"] = {"r4pm"}
 # Only pytest itself loads its plugin.
