@@ -84,7 +84,10 @@ class View:
         self.follower.others.append(self.event_follower.follow)
         holds = Holds(database)
         self._shortages = Shortages()
-        self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
+        self.performance = PerformanceTracker(database, self.follower, store)
+        self.stalls = StallFinder(
+            database, lambda stalls: holds.explain(stalls, self.follower.progress), self.performance.find_stalls
+        )
         self.retention = Retention(store)
         self.key_variables = store.open(Section.BUSINESS_KEYS, KeyVariable)
         self.erasures = Erasures(
@@ -115,8 +118,6 @@ class View:
             ConnectorSettings(store), catalogue, self.follower, settings.networks, self.node, Maskings(database)
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
-        self.performance = PerformanceTracker(database, self.follower, store)
-        self.stalls.find_missed_targets = self.performance.find_stalls
         self.drafts = DraftStore(store)
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
@@ -151,7 +152,7 @@ class View:
         if now is None:
             in_workflows = []
         else:
-            in_workflows = [*self.stalls.find(now), *self.performance.find_stalls(now), *self.monitors.find_stalls(now)]
+            in_workflows = [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         progress = self.follower.progress
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]

@@ -94,6 +94,7 @@ def set_performance_settings(request: _Request, body: schemas.PerformanceChoice)
     """
     entries = request.view.performance.entries
     process_id = _find_settings(request).id
+    request.view.stalls.forget()
     with refusing_invalid(), writing("performance settings"):
         variable = body.split_variable.strip() and clean_path(body.split_variable)
         if body.target_ms is None and not variable:

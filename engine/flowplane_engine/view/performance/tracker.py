@@ -107,5 +107,5 @@ class PerformanceTracker:
                         subject,
                         place,
                         held,
-                        instance_count=count,
+                        threshold_ms=age,
                     )

@@ -35,10 +35,15 @@ _REST: Final = 10
 class StallFinder:
     """Finds the stalls in the view's file."""
 
-    def __init__(self, database: sqlite3.Connection, explain: Callable[[list[Stall]], list[Stall]] = list) -> None:
-        """`explain` may replace stalls by what only the node knows."""
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        explain: Callable[[list[Stall]], list[Stall]] = list,
+        find_by_settings: Callable[[int], Iterable[Stall]] = lambda _: (),
+    ) -> None:
+        """`explain` may replace stalls by what only the node knows, except those that a user's settings ask for."""
         self.runs_connectors: Callable[[], bool] = lambda: False
-        self.find_missed_targets: Callable[[int], Iterable[Stall]] = lambda _: ()
+        self._find_by_settings = find_by_settings
         self._explain = explain
         self._database = database
         self._incidents = IncidentGroups(database)
@@ -63,7 +68,7 @@ class StallFinder:
                 *find_overdue_tasks(database, now),
                 *find_long_waits(database, now, self._baselines, explained),
             ]
-            stalls = self._explain(stalls)
+            stalls = [*self._explain(stalls), *self._find_by_settings(now)]
             stalls = rank(count_held(database, stall, now) for stall in stalls)
             self._stalls = add_callers(database, stalls[:MAX_STALLS])
             self._found_at = now
@@ -72,30 +77,26 @@ class StallFinder:
         return self._stalls
 
     def forget(self) -> None:
-        """Drop the last result, which may quote erased data."""
+        """Drop the last result, which may quote erased data or follow earlier settings."""
         self._stalls = []
         self._found_at = -1
 
     def list_steps(self) -> list[int]:
         """Return the steps at which the last search has found stuck tokens without an incident."""
-        waiting = (it for it in _without_overdue_tasks(self._stalls) if it.tokens and it.tokens.table != "incidents")
+        waiting = (it for it in self._stalls if it.reason.is_stuck and it.tokens and it.tokens.table != "incidents")
         return [step for it in waiting if it.place for step in it.place.steps]
 
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
-        here = [it for it in _without_overdue_tasks(self._stalls) if it.place and step in it.place.steps]
+        here = [it for it in self._stalls if it.reason.is_stuck and it.place and step in it.place.steps]
         # A token's incident says more about it than its long wait, however many others wait.
         here.sort(key=lambda stall: list(Reason).index(stall.reason))
         return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
 
     def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:
         """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
-        # A late instance is not stuck, so only the stall's own id selects it.
-        if stall_id:
-            stalls = [*self.find(now), *self.find_missed_targets(now)]
-        else:
-            stalls = _without_overdue_tasks(self.find(now))
-        held = [stall.tokens for stall in stalls if stall.tokens and stall_id in ("", stall.id)]
+        stalls = [it for it in self.find(now) if (it.id == stall_id if stall_id else it.reason.is_stuck)]
+        held = [stall.tokens for stall in stalls if stall.tokens]
         queries = ["SELECT NULL AS instance WHERE 0"]
         if not stall_id:
             # Every incident is in some group, so their errors need not be compared.
@@ -116,11 +117,6 @@ class StallFinder:
         """Return how many instances are stuck."""
         query, values = self.select_instances(now)
         return int(self._database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0])
-
-
-def _without_overdue_tasks(stalls: list[Stall]) -> list[Stall]:
-    """Programs cancel whatever is stuck, and must not cancel an instance only because a person is late."""
-    return [stall for stall in stalls if stall.reason is not Reason.OVERDUE_TASK]
 
 
 def measure_rest(started_at: float) -> float:

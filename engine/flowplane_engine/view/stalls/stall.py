@@ -48,6 +48,11 @@ class Reason(StrEnum):
     RESTORED_KEY = "restored_key", "Sender keys that a restore has paused"
     UNREADABLE_DATA = "unreadable_data", "Stored data that cannot be read"
 
+    @property
+    def is_stuck(self) -> bool:
+        """Whether its instances count as stuck. Programs cancel those, and must spare one that is only late."""
+        return self not in (Reason.OVERDUE_TASK, Reason.TARGET_TIME)
+
 
 class Place(NamedTuple):
     """An element in all versions of its process, with its latest names."""
