@@ -43,6 +43,10 @@ class Leadership:
         members = (node for node in self._nodes if not (node.data.is_founder and node.data.lacks_log))
         return max((node.replica(partition).position for node in members), default=0)
 
+    def find_last_hole(self, partition: int) -> int:
+        """Return the position before which any log server lacks records, or 0."""
+        return max(node.holes.get(partition, 0) for node in self._nodes)
+
     def archived_position(self, partition: int) -> int:
         """Return the last record that any node knows to be archived."""
         return max(node.replica(partition).archived_position for node in self._nodes)

@@ -6,23 +6,19 @@ import asyncio
 import logging
 import secrets
 import time
-from contextlib import suppress
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.cluster import heartbeats
-from flowplane_engine.node.cluster.admission import Admission
 from flowplane_engine.node.cluster.calls import PeerCalls
 from flowplane_engine.node.cluster.common_time import CommonTime
-from flowplane_engine.node.cluster.connection import ClusterConnection
 from flowplane_engine.node.cluster.data_watch import DataWatch
 from flowplane_engine.node.cluster.first_logs import create_first_logs
 from flowplane_engine.node.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
-from flowplane_engine.node.cluster.identity import ClusterIdentity
 from flowplane_engine.node.cluster.leadership import Leadership
-from flowplane_engine.node.cluster.log_server import ClusterLogServer
+from flowplane_engine.node.cluster.log_checks import LogChecks
+from flowplane_engine.node.cluster.log_link import LogLink
 from flowplane_engine.node.cluster.replica import ClusterReplica
 from flowplane_engine.node.cluster.salvage import salvage_logs
 from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
@@ -33,7 +29,6 @@ from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.node import Member, Node
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, ViewReport
-from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.storage.log.errors import LogUnavailable
 from flowplane_engine.support.clock import EngineClock, read_wall_ms
@@ -58,7 +53,6 @@ _VIEW_TOPIC: Final = "view"
 _ACCESS_TOPIC: Final = "access"
 _CHECK_SECONDS: Final = 2.0
 _MAX_PAUSE_SECONDS: Final = 2.0
-_OWN_SERVER_ATTEMPTS: Final = 30
 _LAST_RESPONSES_SECONDS: Final = 3.0
 
 
@@ -73,36 +67,24 @@ class ClusterNode(Node):
         layout = folder.layout
         clock = EngineClock(self._read_time)
         assert cluster is not None
-        identity = ClusterIdentity(cluster, layout, origin)
-        self._server: ClusterLogServer | None = None
-        if layout.has_log_server:
-            self._server = ClusterLogServer(folder, cluster, identity)
-        first = layout.node_id % layout.replicas
-        addresses = [*cluster.log_servers[first:], *cluster.log_servers[:first]]
-        if self._server is not None:
-            addresses[0] = self._server.address
-        self._connection = ClusterConnection(addresses, identity)
+        self._link = LogLink(cluster, folder, origin)
+        self._server = self._link.server
+        self._connection = self._link.connection
         replicas = {
             partition: ClusterReplica(partition, self._connection, folder, clock, capacity)
             for partition in layout.partition_ids
         }
         super().__init__(folder, replicas, clock, capacity)
-        self._creates_logs = layout.has_log_server and not settings.requires_data
         self._pauses_appends = False
         self._load = 0.0
         self._served_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
         self._peers = Peers()
         self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
-        self._has_joined = asyncio.Event()
-        if self._server is not None:
-            # A converted node must see for itself that the others have no logs, and refuses to join them otherwise.
-            if not self._server.has_files and not Conversion(folder.path).step:
-                self._data.note_missing_log()
-            others = {
-                node_id: address for node_id, address in enumerate(cluster.log_servers) if node_id != layout.node_id
-            }
-            self._admission = Admission(self._server, others, identity, self._connection, self._data)
+        if self._link.lacks_log:
+            self._data.note_missing_log()
+        creates_logs = layout.has_log_server and not settings.requires_data
+        self._checks = LogChecks(replicas, self._data, lambda: self._leadership, creates_logs=creates_logs)
         self._missing_since = {
             node_id: read_wall_ms() for node_id in range(layout.replicas) if node_id != layout.node_id
         }
@@ -288,17 +270,12 @@ class ClusterNode(Node):
                 with self._explaining_damage():
                     await self._run_tasks()
         finally:
-            await self._connection.close()
-            if self._server is not None:
-                await self._server.stop()
+            await self._link.close()
 
     async def _run_tasks(self) -> None:
         endless = [self._tick(), self._report_news(), self._check_logs(), self._data.run()]
-        if self._server is None:
-            self._has_joined.set()
-            endless.append(self._connection.stay_connected(0))
-        else:
-            endless.append(self._run_log_server(self._server))
+        logs = [replica.log for replica in self.replicas.values()]
+        endless.append(self._link.run(logs, self._data, self._send_heartbeat))
         replicas = [asyncio.create_task(self._run_replica(replica)) for replica in self.replicas.values()]
         tasks = {*replicas, *map(asyncio.create_task, endless)}
         try:
@@ -314,24 +291,6 @@ class ClusterNode(Node):
                 replica_task.cancel()
             await cancel_all(tasks.difference(replicas))
             await asyncio.wait(replicas)
-
-    async def _run_log_server(self, server: ClusterLogServer) -> None:
-        """Run this node's log server and stay connected. Without its files, the server must be admitted first."""
-        while True:
-            if self._data.lacks_log:
-                await self._admission.wait([replica.log for replica in self.replicas.values()], self.layout.majority)
-                self._data.lacks_log = False
-                await self._send_heartbeat()
-            server.start()
-            self._has_joined.set()
-            work = server.keep_running(), self._connection.stay_connected(_OWN_SERVER_ATTEMPTS)
-            tasks = [asyncio.create_task(coroutine) for coroutine in work]
-            try:
-                done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-                done.pop().result()
-            finally:
-                await cancel_all(tasks)
-            self._data.lacks_log = True
 
     async def _run_replica(self, replica: ClusterReplica) -> None:
         await self._replicas_may_run.wait()
@@ -449,40 +408,18 @@ class ClusterNode(Node):
     # The logs ---------------------------------------------------------------------------------------------------------
 
     async def _check_logs(self) -> None:
-        await self._has_joined.wait()
+        await self._link.has_joined.wait()
         await create_first_logs(self._folder, self.replicas.values(), self._peers)
         self._data.is_founder = False
         self._replicas_may_run.set()
         while True:
             asked_at = read_wall_ms()
-            await asyncio.gather(*map(self._check_log, self.replicas.values()))
+            await self._checks.check_all(is_settled=self._is_settled)
             if self._server is not None:
                 await self._server.check([replica.log for replica in self.replicas.values()])
             if self.is_ready and all(replica.watch.has_read_all for replica in self.replicas.values()):
                 self._data.note_complete(asked_at)
             await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
-
-    async def _check_log(self, replica: ClusterReplica) -> None:
-        log = replica.log
-        leadership = self._leadership
-        # A log is created only if no node knows of a record, so that an empty log never replaces a lost one.
-        is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
-        first = self.replicas[FIRST_PARTITION]
-        census = self._data.take_census()
-        is_first_start = self._creates_logs and not census.absent_nodes and not census.has_founder
-        is_expected = is_first_start or (first.is_current and replica.id > first.known_partitions)
-        may_create = is_expected and self._is_settled and is_new and replica.id not in leadership.damaged
-        await replica.watch.check(may_create=may_create)
-        replica.snapshotting.record_archived(leadership.archived_position(replica.id))
-        replica.snapshotting.is_peer_short_of_disk = leadership.is_log_server_short_of_disk
-        replica.cover(max(node.holes.get(replica.id, 0) for node in (self._describe(), *self._peers.alive.values())))
-        replica.count_snapshots()
-        if not replica.term:
-            return
-        unneeded = self._leadership.find_truncation(replica.id)
-        if unneeded >= log.first_position:
-            with suppress(LogUnavailable):
-                await log.delete_before(unneeded + 1)
 
     async def _salvage(self, _: Query) -> HttpResponse:
         return await salvage_logs(self.replicas, list(self._peers.alive.values()), self._leadership)
