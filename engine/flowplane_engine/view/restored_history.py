@@ -86,12 +86,13 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
                 cause = LossCause.DISK_SHORTAGE
             LossCounter(database, cause, progress.now).add(LossKind.RECORDS, lost_records)
         # The log of a partition that was not added yet begins again.
-        database.execute("DELETE FROM partitions WHERE id > ?", (len(plan.partitions),))
+        database.execute("DELETE FROM partitions WHERE id > ?", (max(plan.partitions, default=0),))
         try:
             if plan.is_move:
                 yield from _replay_exported(database, restored, plan, settings, progress)
             for partition, steps in plan.partitions.items():
-                yield from _replay(projection := Projection(database, partition), restored, steps, steps.end)
+                projection = Projection(database, partition, min(plan.partitions))
+                yield from _replay(projection, restored, steps, steps.end)
                 # The checksum is that of a record which the new log does not have.
                 projection.store_batches([], steps.continues_at)
         except _MISFITS as error:
@@ -119,7 +120,8 @@ def _replay_exported(
     write_entries(Positions(EXPORTED, lambda: exporters), entries, Origin.NEWER_REPLICA)
     for exporter in sorted(exporters.values(), key=lambda it: it.sent):
         for (partition, steps), sent in zip(plan.partitions.items(), exporter.sent, strict=False):
-            yield from _replay(Projection(database, partition), restored, steps, min(sent, steps.end))
+            projection = Projection(database, partition, min(plan.partitions))
+            yield from _replay(projection, restored, steps, min(sent, steps.end))
         exporter.journal.milestones.add(plan.partitions)
         exporter.follow_active()
 

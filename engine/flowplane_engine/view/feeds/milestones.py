@@ -8,13 +8,16 @@ from flowplane_engine.core.partitioning import MAX_PARTITIONS
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Collection, Sequence
 
 _MAX_KEPT: Final = 1000
 
 
 class Milestone(NamedTuple):
-    """The entries up to `number` are those of the records up to `positions`, and have all before `times`."""
+    """The entries up to `number` are those of the records up to `positions`, and have all before `times`.
+
+    `positions` has only the partitions of this cell. `times` begins with partition 1, so that a key finds its time.
+    """
 
     number: int
     positions: list[int]
@@ -33,7 +36,7 @@ class Milestones:
         """Forget all, because the journal begins again."""
         self._kept = []
 
-    def add(self, partitions: Iterable[int]) -> None:
+    def add(self, partitions: Collection[int]) -> None:
         """Note where the journal and the logs are now."""
         execute = self._database.execute
         query = "SELECT position, time FROM partitions WHERE id = ?"
@@ -45,7 +48,8 @@ class Milestones:
         if positions == before:
             self._kept.pop()
         (number,) = execute("SELECT seq FROM sqlite_sequence WHERE name = ?", (self._entries,)).fetchone() or (0,)
-        self._kept.append(Milestone(number, positions, times))
+        earlier_cells = [0] * (min(partitions) - 1)
+        self._kept.append(Milestone(number, positions, earlier_cells + times))
         if len(self._kept) > _MAX_KEPT:
             del self._kept[1 : _MAX_KEPT // 2 : 2]
 

@@ -223,8 +223,11 @@ class Follower:
                 self._has_read.set()
 
     def _load(self) -> None:
-        self._projections = {partition: Projection(self._database, partition) for partition in self.progress.logs}
+        self._projections = {partition: self._open(partition) for partition in self.progress.logs}
         self._verified: set[int] = set()
+
+    def _open(self, partition: int) -> Projection:
+        return Projection(self._database, partition, min(self.progress.logs))
 
     def _clear(self) -> None:
         if not self._is_other_log:
@@ -356,7 +359,7 @@ class Follower:
         except OtherLog:
             if not undo_lost_records(self._database, partition, state, self._count_losses(LossCause.DAMAGE)):
                 raise
-            self._projections[partition] = Projection(self._database, partition)
+            self._projections[partition] = self._open(partition)
             is_restored = await self._restore(self._projections[partition], state, position)
         if is_restored:
             self._skips_to.pop(partition, None)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import chain, groupby, islice
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.state.snapshot_events import list_events
 from flowplane_engine.core.tables.snapshot_rows import read_tables
@@ -69,7 +70,10 @@ class Projection:
         position, checksum: of the last record that is stored.
     """
 
-    def __init__(self, database: sqlite3.Connection, partition: int = 1) -> None:
+    def __init__(
+        self, database: sqlite3.Connection, partition: int = FIRST_PARTITION, first_partition: int = FIRST_PARTITION
+    ) -> None:
+        """`first_partition` is the lowest one of the view's cell."""
         self._database = database
         self._partition = partition
         self._elements = Elements(database, partition)
@@ -82,7 +86,9 @@ class Projection:
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
         self.position, self.checksum, self._elements.now = stored
-        self.tasks = TasksAndDecisions(database, partition, self.position)
+        self.tasks = TasksAndDecisions(
+            database, partition, self.position, stores_resources=partition == first_partition
+        )
 
     def store_batches(self, batches: Sequence[StoredBatch], position: int, checksum: int = 0) -> None:
         """Store the batches that end with the record at this position."""

@@ -9,7 +9,6 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tables import snapshot_rows as rows
 from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
@@ -35,7 +34,11 @@ class TasksAndDecisions:
         position: of the last record that is stored.
     """
 
-    def __init__(self, database: sqlite3.Connection, partition: int, history_position: int) -> None:
+    def __init__(
+        self, database: sqlite3.Connection, partition: int, history_position: int, *, stores_resources: bool
+    ) -> None:
+        """Every partition has a copy of the DMN files and forms. One of them `stores_resources` for the view."""
+        self._stores_resources = stores_resources
         self._database = database
         self._partition = partition
         self._tasks = UserTasks(database)
@@ -60,7 +63,7 @@ class TasksAndDecisions:
             elif isinstance(event, e.SignalBroadcast) and event.evaluation is not None:
                 self._decisions.add_evaluation(event.key, event.evaluation, now)
             # Another partition's log may be read later, and would bring a deleted version back.
-            elif isinstance(event, e.ResourceDeployed) and self._partition == FIRST_PARTITION:
+            elif isinstance(event, e.ResourceDeployed) and self._stores_resources:
                 # A snapshot has no position, and does not know when that was.
                 self._decisions.add_resource(event.resource, None if position < 0 else now)
             elif isinstance(event, e.ResourceDeleted):
@@ -76,7 +79,7 @@ class TasksAndDecisions:
         tables = rows.read_tables(state)
         open_keys = set[int]()
         self.store_batches([], -1)
-        for event in self._list_resource_changes(tables) if self._partition == FIRST_PARTITION else ():
+        for event in self._list_resource_changes(tables) if self._stores_resources else ():
             self.store_batches([StoredBatch(tables.now, [event])], -1)
             yield
         waits = iter(rows.unpack(tables.waits, rows.WAITS))
