@@ -4,7 +4,10 @@ import json
 from pathlib import Path
 
 from flowplane_engine.contract_file import build_contract
+from flowplane_engine.node.camunda7.service import load_table
+from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.protocol.messages import ClientRequest, Presence, encode
+from flowplane_engine.protocol.routes.declaration import Process, Spread
 from flowplane_engine.protocol.routes.exported import VIEW_ROUTES_FILE, encode_routes
 from flowplane_engine.view.routes import ROUTES
 from msgspec.msgpack import decode
@@ -22,3 +25,12 @@ def test_the_node_has_the_current_routes_of_the_view():
 def test_messages_have_the_tags_that_nodes_of_earlier_releases_know():
     messages = ClientRequest("GET", "stalls", b"", None), Presence([])
     assert [decode(encode(it))["type"] for it in messages] == ["Question", "Sightings"]
+
+
+def test_every_route_declares_how_it_spreads_over_cells():
+    for route in [*ROUTES, *list_client_routes(), *load_table().routes]:
+        possible = list(Spread) if route.process is Process.VIEW else [Spread.OWN_CELL, Spread.REFUSED]
+        assert route.spread in possible, f"{route.method} {route.path}"
+    for route in ROUTES:
+        assert (route.spread is Spread.ALL_CELLS) == (route.merge is not None), route.name
+        assert route.spread is not Spread.BY_KEY or "{" in route.path, route.name

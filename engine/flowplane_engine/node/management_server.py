@@ -18,7 +18,7 @@ from urllib.parse import parse_qsl
 
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.declaration import Process, Route, Since
+from flowplane_engine.protocol.routes.declaration import Process, Route, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.routes.table import RouteTable
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -50,7 +50,13 @@ def declare_route(
 ) -> Route[Query]:
     """Return a route of the management interface, which takes no token. `since` is the first release that has it."""
     return Route(
-        dialect=Dialect.MANAGEMENT, method=method, path=path, process=Process.NODE, since=Since(since), handler=handler
+        dialect=Dialect.MANAGEMENT,
+        method=method,
+        path=path,
+        process=Process.NODE,
+        since=Since(since),
+        spread=Spread.OWN_CELL,
+        handler=handler,
     )
 
 

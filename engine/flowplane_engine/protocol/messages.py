@@ -5,10 +5,12 @@ from __future__ import annotations
 from enum import StrEnum
 from pathlib import Path
 from typing import Final, TypeAlias
+from urllib.parse import unquote
 
 import msgspec
 
 from flowplane_engine.core.records.requests import ClusterVariable
+from flowplane_engine.protocol.cells import CellMap
 from flowplane_engine.protocol.connectors import ReadModels
 from flowplane_engine.protocol.entries import Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
@@ -187,6 +189,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     runs_connectors_by_default: bool = False
     at_limit: tuple[str, ...] = ()
     cluster_variables: list[ClusterVariable] | None = None
+    cells: CellMap = CellMap()
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -259,6 +262,15 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     # That of the node that has checked the token. During a revocation, the view's node may have another.
     token_version: int = 0
     idempotency_key: str = ""
+    # The view of this cell answers alone. With 0, the request spreads as its route declares.
+    cell: int = 0
+    # The time of the view that asks for this cell's part of an answer, or 0 if the whole answer is wanted.
+    merged_at: int = 0
+
+    @property
+    def rest_name(self) -> str:
+        """The variable part of the path of a request with a `rest_route`."""
+        return unquote(self.target.partition("?")[0].removeprefix(REST_TARGET))
 
     @property
     def path(self) -> str:
@@ -292,6 +304,13 @@ class Command(msgspec.Struct, tag="Command"):
     idempotency_key: str = ""
 
 
+class AskCell(msgspec.Struct, tag="AskCell"):
+    """Asks the node to pass a request on to the view of `request.cell`. The reply is a `Response`."""
+
+    request: ClientRequest
+    seconds: float
+
+
 class ReadProgress(msgspec.Struct, tag="ReadProgress"):
     """Asks the node for a `Progress` that covers all acknowledged commands."""
 
@@ -315,7 +334,7 @@ NodeRequest: TypeAlias = (
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-ViewRequest: TypeAlias = Command | ReadEntries | WriteEntries | AppendEvents | ReadModels | ReadProgress
+ViewRequest: TypeAlias = Command | ReadEntries | WriteEntries | AppendEvents | ReadModels | ReadProgress | AskCell
 _view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
 read_view_request = _view_requests.decode
 read_replica = msgspec.msgpack.Decoder(Replica).decode

@@ -124,3 +124,6 @@ class Freshness(TypedDict):
     as_of: datetime | None
     age_ms: int | None
     gaps: NotRequired[list[Gap]]
+    missing_cells: NotRequired[
+        Annotated[list[int], about("The cells that have not answered. Lists and counts lack their instances.")]
+    ]

@@ -13,7 +13,7 @@ from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.server.http import HttpHead, HttpResponse, describe_refusal
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.protocol.routes.declaration import Process, Route, Router, Since
+from flowplane_engine.protocol.routes.declaration import Process, Route, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.routes.table import RouteTable
 from flowplane_engine.support.clock import read_wall_ms
@@ -42,7 +42,7 @@ class RoutesForTests:
 
     def __init__(self, engine: Purgeable) -> None:
         self._engine = engine
-        route = Router[bytes](Since("1.7.0"), dialect=Dialect.TEST, process=Process.NODE)
+        route = Router[bytes](Since("1.7.0"), dialect=Dialect.TEST, process=Process.NODE, spread=Spread.OWN_CELL)
         route.add("GET", "/actuator/clock", self._describe_clock)
         route.add("POST", "/actuator/clock/add", self._add)
         route.add("POST", "/actuator/clock/pin", partial(self._pin, "epochMilli"))

@@ -24,6 +24,7 @@ from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.history.follower import Follower, ViewState
 from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
+from flowplane_engine.view.node_client.cells import CellViews, SendToCell
 from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.performance.tracker import PerformanceTracker
 from flowplane_engine.view.sender_keys.keys import SenderKeys
@@ -68,6 +69,7 @@ class View:
         *,
         read_models: Callable[[list[int]], Awaitable[Models]] | None = None,
         catch_up: Callable[[], Awaitable[None]] | None = None,
+        send_to_cell: SendToCell | None = None,
     ) -> None:
         """`send_command` runs the commands of routes, repairs, erasures, sources and connectors."""
         self._send_command = send_command
@@ -79,6 +81,7 @@ class View:
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
         self.follower = Follower(database, progress, was_damaged=was_set_aside(Path(settings.data, FOLDER)))
+        self.cells = CellViews(lambda: self.follower.progress.cells, send_to_cell)
         self.events = EventStore(self.follower, settings)
         self.event_follower = EventFollower(self.events, self.follower, database)
         self.follower.others.append(self.event_follower.follow)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import dataclasses
 import inspect
 import logging
 import sqlite3
@@ -11,21 +13,25 @@ import zlib
 from contextlib import contextmanager
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import parse_qs, unquote
+from urllib.parse import parse_qs
 
 import msgspec
 
+from flowplane_engine.protocol.cells import refuse_without
 from flowplane_engine.protocol.earlier_releases import read_method
 from flowplane_engine.protocol.event_log import Appended, Counted
-from flowplane_engine.protocol.messages import EVENTS_ROUTE, REST_TARGET, Response
+from flowplane_engine.protocol.messages import EVENTS_ROUTE, Response
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.declaration import Route
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.actions.manual.repeats import ReplayedResult
+from flowplane_engine.view.cell_parts import CellParts
 from flowplane_engine.view.events.file import LaterFormat
 from flowplane_engine.view.history.tables.database import is_damage
 from flowplane_engine.view.queries.gaps import with_gaps
+from flowplane_engine.view.queries.listing import ListedPage
 from flowplane_engine.view.queries.request import FeatureRequest, not_found
 from flowplane_engine.view.routes import REST_ROUTES, VIEW_TABLE
 
@@ -40,6 +46,8 @@ logger = logging.getLogger(__name__)
 
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0
+# The wait for a silent cell ends this long before a request's deadline.
+_MERGE_SECONDS: Final = 1.0
 _STEPS_BETWEEN_CHECKS: Final = 100_000
 # Nodes pass an answer on in one message.
 _MAX_BYTES: Final = 6 * 1024 * 1024
@@ -49,9 +57,7 @@ _TOO_LARGE: Final = "The answer would be too large. Ask for fewer items with lim
 def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client, at a route that never waits."""
     try:
-        if call.rest_route:
-            return _respond_to_rest(view, call)
-        return _describe_result(view, _begin(view, call) or {})
+        return _describe_result(view, call, _begin(view, call))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
@@ -75,32 +81,81 @@ def _limit_steps(view: View, handler: Coroutine[Any, Any, Any]) -> Generator[Any
 
 async def respond_later(view: View, call: ClientRequest) -> Response:
     """Answer a client, at any route."""
-    if not sends_commands(call):
-        return respond(view, call)
     try:
-        return _describe_result(view, await _limit_steps(view, _begin(view, call)) or {})
+        if view.cells.are_several and not call.cell and _find_route(call)[0].merge:
+            return await _respond_for_all_cells(view, call)
+        return _describe_result(view, call, await _finish(view, _begin(view, call)))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
 
 def sends_commands(call: ClientRequest) -> bool:
     """Return whether a request's handler waits for the node."""
-    if call.rest_route:
+    try:
+        return inspect.iscoroutinefunction(_find_route(call)[0].handler)
+    except Refused:
         return False
-    found = VIEW_TABLE.find(read_method(call.method), call.path)
-    return found is not None and inspect.iscoroutinefunction(found.route.handler)
 
 
-def _begin(view: View, call: ClientRequest) -> Any:
+def _find_route(call: ClientRequest) -> tuple[Route[FeatureRequest[View]], str]:
+    """Return a request's route and the variable part of its path. Raises `Refused`."""
+    if call.rest_route:
+        if call.rest_route not in REST_ROUTES:
+            detail = "The history runs another release, which cannot answer this. Try again after the upgrade."
+            raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+        return REST_ROUTES[call.rest_route], call.rest_name
     found = VIEW_TABLE.find(read_method(call.method), call.path)
     if found is None:
         raise _refuse_route(call)
-    request = _read_request(view, call, found.name, checks_etag=found.route.checks_etag)
+    return found.route, found.name
+
+
+def _begin(view: View, call: ClientRequest) -> Any:
+    route, name = _find_route(call)
+    request = _read_request(view, call, name, checks_etag=route.checks_etag)
+    if call.rest_route:
+        with _limiting_time(view.database):
+            return route.choose_handler(is_part=request.is_part)(request)
     databases = [view.database]
     if view.events.exists:
         databases.append(view.events.database)
     with _limiting_time(*databases):
-        return found.route.run(request)
+        return route.run(request, is_part=request.is_part)
+
+
+async def _finish(view: View, result: Any) -> Any:
+    if inspect.iscoroutine(result):
+        return await _limit_steps(view, result)
+    return result
+
+
+async def _respond_for_all_cells(view: View, call: ClientRequest) -> Response:
+    route, name = _find_route(call)
+    assert route.merge is not None
+    cells = view.cells
+    others = cells.others
+    for_part = msgspec.structs.replace(call, cell=cells.own, merged_at=view.follower.progress.now)
+    seconds = call.deadline - time.monotonic() - _MERGE_SECONDS
+    # The own part comes last, so that the other cells work meanwhile.
+    responses = await asyncio.gather(
+        *(cells.ask(cell, for_part, seconds) for cell in others), respond_later(view, for_part)
+    )
+    is_strict = route.is_strict or bool(call.rest_route) or call.method != "GET"
+    parts = CellParts(dict(zip((*others, cells.own), responses, strict=True)), is_strict=is_strict)
+    request = dataclasses.replace(
+        _read_request(view, call, name, checks_etag=route.checks_etag),
+        merged_at=for_part.merged_at,
+        missing_cells=tuple(parts.missing),
+    )
+    try:
+        result = await _finish(view, route.merge(request, parts.decode(route.part_type)))
+    except Refused as refusal:
+        if refusal.status is HTTPStatus.NOT_FOUND and parts.missing:
+            raise refuse_without(parts.missing[0], is_change=False) from None
+        raise
+    if call.rest_route:
+        return _describe_rest_result(result)
+    return _describe_view_result(result or {}, parts.describe_freshness())
 
 
 async def count_events(view: View, appended: Appended) -> Counted:
@@ -108,10 +163,7 @@ async def count_events(view: View, appended: Appended) -> Counted:
     return Counted(await view.event_follower.take(appended), dict(_describe_freshness(view)))
 
 
-def _respond_to_rest(view: View, call: ClientRequest) -> Response:
-    name = unquote(call.target.partition("?")[0].removeprefix(REST_TARGET))
-    with _limiting_time(view.database):
-        result = REST_ROUTES[call.rest_route].handler(_read_request(view, call, name, checks_etag=False))
+def _describe_rest_result(result: object) -> Response:
     if result is None:
         return Response(HTTPStatus.NO_CONTENT)
     if len(body := msgspec.json.encode(result)) <= _MAX_BYTES:
@@ -130,7 +182,17 @@ def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bo
     if checks_etag and not if_match and "if_match" in parameters:
         if_match = tuple(",".join(parameters.pop("if_match")).split(","))
     return FeatureRequest(
-        name, parameters, call.body, call.scopes, view, now, if_match, call.token_version, call.idempotency_key
+        name,
+        parameters,
+        call.body,
+        call.scopes,
+        view,
+        now,
+        if_match,
+        call.token_version,
+        call.idempotency_key,
+        is_part=bool(call.merged_at),
+        merged_at=call.merged_at,
     )
 
 
@@ -142,8 +204,15 @@ def _describe_freshness(view: View) -> Freshness:
     return {"state": follower.state, "as_of": to_datetime(follower.as_of), "age_ms": age_ms}
 
 
-def _describe_result(view: View, result: Json) -> Response:
-    freshness = with_gaps(view.database, _describe_freshness(view))
+def _describe_result(view: View, call: ClientRequest, result: Any) -> Response:
+    if call.rest_route:
+        return _describe_rest_result(result)
+    if call.merged_at and isinstance(result, ListedPage):
+        result = result | {"order": result.order}
+    return _describe_view_result(result or {}, with_gaps(view.database, _describe_freshness(view)))
+
+
+def _describe_view_result(result: Json, freshness: Freshness) -> Response:
     if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
         raise Refused(_TOO_LARGE)
     return Response(HTTPStatus.OK, body, etag=result.get("etag", ""), is_replay=isinstance(result, ReplayedResult))

@@ -166,6 +166,7 @@ class ViewProcess:
             self._append_events,
             read_models=self._read_models,
             catch_up=self._catch_up,
+            send_to_cell=self._send_command,
         )
 
     def _follow(self, progress: Progress | None) -> Progress:
@@ -299,7 +300,7 @@ class ViewProcess:
         reply = await self._channel.request(messages.encode(request))
         return messages.read_replica(reply) if reply else None
 
-    async def _send_command(self, command: Command) -> Response:
+    async def _send_command(self, command: Command | messages.AskCell) -> Response:
         return messages.read_response(await self._channel.request(messages.encode(command)))
 
     async def _read_models(self, known: list[int]) -> Models:

@@ -21,7 +21,7 @@ from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_id
 from flowplane_engine.protocol.camunda7.variables import TypedValue, store_variables
 from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 
 if TYPE_CHECKING:
@@ -115,7 +115,7 @@ class Camunda7Request:
 
 def make_router(*scopes: Scope) -> Router[Camunda7Request]:
     """Return a router for routes that the node serves, to a token with one of these scopes."""
-    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, process=Process.NODE, scopes=scopes)
+    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, process=Process.NODE, scopes=scopes, spread=Spread.REFUSED)
 
 
 def to_stored(variables: Variables) -> bytes:

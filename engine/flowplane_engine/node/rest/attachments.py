@@ -28,7 +28,7 @@ from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Spread
 from flowplane_engine.support.times import DAY, HOUR, to_datetime
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ _INERT: Final = (
 )
 _WRITERS: Final = (Scope.WORK_JOBS, Scope.WRITE_INSTANCES, Scope.WORK_USER_TASKS)
 
-route = make_router(FIRST_ATTACHMENTS)
+route = make_router(FIRST_ATTACHMENTS, spread=Spread.OWN_CELL)
 
 
 class _LinkBody(Body):

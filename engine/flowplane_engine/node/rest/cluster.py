@@ -9,12 +9,12 @@ from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
 
-route = make_router(FIRST_REST)
+route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
 
 @route("GET", "/topology", scopes=(Scope.CREDENTIAL,))

@@ -17,7 +17,7 @@ from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.rest.searches import describe_page, read_search
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Since
+from flowplane_engine.protocol.routes.declaration import Since, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
@@ -27,7 +27,7 @@ _OF_TENANT: Final = "/cluster-variables/tenants/{name}"
 _READERS: Final = (Scope.READ_INSTANCES, Scope.DEPLOY)
 
 # A cluster variable changes what deployed models do, so a change needs the scope for deploying.
-route = make_router(Since("1.8.0"), scopes=(Scope.DEPLOY,))
+route = make_router(Since("1.8.0"), scopes=(Scope.DEPLOY,), spread=Spread.OWN_CELL)
 
 
 class _ChangeBody(Body, kw_only=True):

@@ -10,9 +10,9 @@ from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
 from flowplane_engine.node.rest.deployments import look_up
 from flowplane_engine.node.rest.request import RestRequest, make_router
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SEARCHES
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SEARCHES, Spread
 
-route = make_router(FIRST_REST)
+route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
 
 class _DecisionBody(BodyWithVariables):

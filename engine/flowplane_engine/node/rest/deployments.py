@@ -14,7 +14,7 @@ from flowplane_engine.node.rest.bodies import Body
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.requests import Scope, require_any
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 from flowplane_engine.support.form_data import read_parts
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ _NO_MODELS: Final = dict.fromkeys(
     ("processDefinition", "decisionDefinition", "decisionRequirements", "form", "resource")
 )
 
-route = make_router(FIRST_REST)
+route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
 
 @route("POST", "/deployments", scopes=(Scope.DEPLOY,))

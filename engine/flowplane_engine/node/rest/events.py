@@ -17,12 +17,12 @@ from flowplane_engine.node.rest.bodies import NO_KEY, BodyWithVariables, Int64
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
 
-route = make_router(FIRST_REST, scopes=(Scope.PUBLISH,))
+route = make_router(FIRST_REST, scopes=(Scope.PUBLISH,), spread=Spread.OWN_CELL)
 
 
 class _MessageBody(BodyWithVariables):

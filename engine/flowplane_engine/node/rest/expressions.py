@@ -12,12 +12,12 @@ from flowplane_engine.node.gateway.own_protocol import ExpressionEvaluation
 from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Since
+from flowplane_engine.protocol.routes.declaration import Since, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
 
-route = make_router(Since("1.7.0"), scopes=(Scope.READ_INSTANCES,))
+route = make_router(Since("1.7.0"), scopes=(Scope.READ_INSTANCES,), spread=Spread.OWN_CELL)
 
 
 class _ExpressionBody(BodyWithVariables):

@@ -14,12 +14,12 @@ from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, In
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
 
-route = make_router(FIRST_REST, scopes=(Scope.WRITE_INSTANCES,))
+route = make_router(FIRST_REST, scopes=(Scope.WRITE_INSTANCES,), spread=Spread.OWN_CELL)
 
 
 class _StartInstruction(Part):

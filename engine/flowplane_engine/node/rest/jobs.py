@@ -15,7 +15,7 @@ from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, In
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
@@ -27,7 +27,7 @@ _CONSTANT_MEMBERS: Final = {
     "jobLeaseToken": None,
 }
 
-route = make_router(FIRST_REST, scopes=(Scope.WORK_JOBS,))
+route = make_router(FIRST_REST, scopes=(Scope.WORK_JOBS,), spread=Spread.OWN_CELL)
 
 
 class _PollBody(Body):

@@ -13,12 +13,12 @@ from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
 
-route = make_router(FIRST_REST, scopes=(Scope.WRITE_INSTANCES,))
+route = make_router(FIRST_REST, scopes=(Scope.WRITE_INSTANCES,), spread=Spread.OWN_CELL)
 
 
 class _VariableInstruction(Part):

@@ -25,7 +25,7 @@ from flowplane_engine.node.rest.request import RestRequest, make_router
 from flowplane_engine.node.rest.searches import describe_page, read_search
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 from flowplane_engine.protocol.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 # A view that is down, rebuilding or behind keeps a task list waiting this long.
 _VIEW_SECONDS: Final = 2.0
 
-route = make_router(FIRST_REST, scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS))
+route = make_router(FIRST_REST, scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS), spread=Spread.REFUSED)
 
 
 @route("POST", "/user-tasks/search")

@@ -12,12 +12,12 @@ from flowplane_engine.node.gateway.own_protocol import UserTaskChange, Variables
 from flowplane_engine.node.rest.bodies import Body, BodyWithVariables, Int32, Part
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
 
-route = make_router(FIRST_REST, scopes=(Scope.WORK_USER_TASKS,))
+route = make_router(FIRST_REST, scopes=(Scope.WORK_USER_TASKS,), spread=Spread.OWN_CELL)
 
 
 # An `action` is a word for task listeners.

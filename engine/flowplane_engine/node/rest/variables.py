@@ -11,9 +11,9 @@ from flowplane_engine.node.gateway.own_protocol import Found, VariableLookup
 from flowplane_engine.node.rest.request import RestRequest, make_router
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Spread
 
-route = make_router(FIRST_SEARCHES, scopes=(Scope.READ_INSTANCES,))
+route = make_router(FIRST_SEARCHES, scopes=(Scope.READ_INSTANCES,), spread=Spread.OWN_CELL)
 
 
 @route("GET", "/variables/{key}")

@@ -10,10 +10,10 @@ from flowplane_engine.node.gateway.own_protocol import ClusterVariableChange, Do
 from flowplane_engine.node.rest.cluster_variables import read_value
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Process, Router, Since
+from flowplane_engine.protocol.routes.declaration import Process, Router, Since, Spread
 from flowplane_engine.protocol.types import Input, about
 
-route = Router[GatewayRequest](Since("1.8.0", "has no cluster variables"), process=Process.NODE)
+route = Router[GatewayRequest](Since("1.8.0", "has no cluster variables"), process=Process.NODE, spread=Spread.REFUSED)
 
 
 class ClusterVariableName(Input, kw_only=True):

@@ -24,7 +24,7 @@ from flowplane_engine.node.server.http import FileResponder, HttpResponse, descr
 from flowplane_engine.protocol.cancellations import CancellationReport
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Route, Router, Since
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Route, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.routes.table import RouteTable
 
@@ -43,7 +43,9 @@ _KEYS: Final = "[0-9]{1,18}(-[0-9]{1,18})*"
 
 
 route = Router[GatewayRequest](
-    Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages"), process=Process.NODE
+    Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages"),
+    process=Process.NODE,
+    spread=Spread.REFUSED,
 )
 
 

@@ -9,12 +9,12 @@ from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_
 from flowplane_engine.node.gateway.own_protocol import Done, NewJobLimit
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.declaration import Process, Router, Since
+from flowplane_engine.protocol.routes.declaration import Process, Router, Since, Spread
 from flowplane_engine.protocol.types import Input, about
 
 _Count: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about(nullable=True)] | None
 
-route = Router[GatewayRequest](Since("1.8.0", "has no job limits"), process=Process.NODE)
+route = Router[GatewayRequest](Since("1.8.0", "has no job limits"), process=Process.NODE, spread=Spread.REFUSED)
 
 
 class LimitedType(Input, kw_only=True):

@@ -24,7 +24,7 @@ from flowplane_engine.previews.instances import MigrationCheck
 from flowplane_engine.previews.preview import Previewer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router, Since
+from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router, Since, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -37,7 +37,7 @@ _READER: Final = ThreadPoolExecutor(1, "preview")
 # The settings of all connectors contain this text. In a UTF-16 file, it has zero bytes between its letters.
 _CONNECTOR: Final = b"io.camunda:"
 
-route = Router[GatewayRequest](FIRST_RESOURCES, process=Process.NODE)
+route = Router[GatewayRequest](FIRST_RESOURCES, process=Process.NODE, spread=Spread.REFUSED)
 
 
 @route(

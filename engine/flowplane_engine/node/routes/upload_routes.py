@@ -14,14 +14,14 @@ from flowplane_engine.node.rest.attachments import MAX_ATTACHMENT_BYTES, store_f
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Router, Spread
 from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.task_forms import TaskContent, upload_prefix
 from flowplane_engine.protocol.types import Input, Opaque, about
 
 _MAX_BODY_BYTES: Final = MAX_ATTACHMENT_BYTES * 3 // 2
 
-route = Router[GatewayRequest](FIRST_ATTACHMENTS, process=Process.NODE)
+route = Router[GatewayRequest](FIRST_ATTACHMENTS, process=Process.NODE, spread=Spread.REFUSED)
 
 
 class DocumentUpload(Input, kw_only=True):

@@ -16,7 +16,7 @@ from flowplane_engine.protocol.earlier_releases import set_precondition
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Process, Router, Since
+from flowplane_engine.protocol.routes.declaration import Process, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import VIEW_PREFIX, Dialect
 from flowplane_engine.protocol.routes.table import RouteTable
 
@@ -52,7 +52,7 @@ class ViewRoutes:
         self._otherwise = otherwise
         self._senders = SenderAccess(view.read_sender_keys, read_scopes, self._respond)
         # The control plane reads these for itself, so they are not in the contract from which it derives its API.
-        route = Router[bytes](process=Process.NODE, scopes=None, credential_needs=Scope.READ)
+        route = Router[bytes](process=Process.NODE, scopes=None, credential_needs=Scope.READ, spread=Spread.OWN_CELL)
         route.add("GET", "nodes", self._list_nodes, since=Since("1.5.0"))
         route.add("GET", "archive", self._describe_archive, since=Since("1.7.0"))
         self._table = RouteTable(Dialect.VIEW, route.routes)

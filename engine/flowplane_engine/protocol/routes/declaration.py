@@ -15,6 +15,7 @@ from typing import Any, Concatenate, Final, Generic, NamedTuple, TypeVar, get_ty
 
 import msgspec
 
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Request, Scope, require_any
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Input
@@ -51,6 +52,19 @@ class Process(StrEnum):
     VIEW = "view"
 
 
+class Spread(StrEnum):
+    """Which cells answer a route, in a cluster that has several."""
+
+    # The cell of the node that the client has asked. The handler needs no other cell, or reaches it by itself.
+    OWN_CELL = "own_cell"
+    FIRST_CELL = "first_cell"
+    # The cell that has issued the key in the path.
+    BY_KEY = "by_key"
+    # Each cell's view gives a part, and the route's `merge` makes one answer of them.
+    ALL_CELLS = "all_cells"
+    REFUSED = "refused"
+
+
 class Forwarding(msgspec.Struct, frozen=True, omit_defaults=True):
     """How a node passes a request below /v2 on to the view.
 
@@ -73,6 +87,8 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     Attributes:
         path: below the dialect's prefix, with variable segments in braces, as in "instances/{instance_key}".
+        spread: every route must declare it. A node's handler has `OWN_CELL` or `REFUSED`.
+        is_internal: no client reaches this handler of the view. A node calls it, or the view of another cell.
         scopes: a token with scopes needs one of these. None admits every valid token.
         needs: a scope that a token needs in addition.
         credential_needs: a further scope that only a cluster's credential needs. For its own requests, Flowplane
@@ -92,6 +108,8 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     path: str
     process: Process
     since: Since
+    spread: Spread | None = None
+    is_internal: bool = False
     scopes: tuple[Scope, ...] | None = ()
     needs: Scope | None = None
     credential_needs: Scope | None = None
@@ -103,6 +121,14 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     forwarding: Forwarding | None = None
     is_transfer: bool = False
     max_body_bytes: int = 0
+
+    def check_cells(self, count: int) -> None:
+        """Raise `Refused` unless a cluster with this many cells serves this route."""
+        if count > 1 and self.spread in (Spread.REFUSED, None):
+            detail = (
+                f"A cluster with several cells does not serve {self.method} {self.path}, which needs all data in one."
+            )
+            raise Refused(detail, RpcStatus.UNIMPLEMENTED)
 
     def check_scopes(self, granted: frozenset[str] | None) -> None:
         """Raise `Refused` unless a token may use this route. None stands for a token without scopes."""
@@ -121,7 +147,10 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     """A declaration with its handler, and with what only the handler's process needs to know.
 
     Attributes:
-        is_internal: no client reaches this handler of the view. A node calls it, usually from a route of that name.
+        merge: takes the request and the list of the cells' parts, and returns the result. It implies `ALL_CELLS`.
+        part: gives a cell's part in the place of the handler.
+        part_type: the type as which `merge` gets the JSON of each part.
+        is_strict: a read below /view/v1 fails while a cell is missing, as changes and the other dialects do.
         own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
         checks_etag: the handler honours `If-Match`.
         proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
@@ -129,7 +158,10 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     """
 
     handler: Callable[Concatenate[_Request_contra, ...], Any]
-    is_internal: bool = False
+    merge: Callable[[_Request_contra, list[Any]], Any] | None = None
+    part: Callable[Concatenate[_Request_contra, ...], Any] | None = None
+    part_type: Any = Any
+    is_strict: bool = False
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK
@@ -145,13 +177,20 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
         """The handler's annotations."""
         return get_type_hints(self.handler, include_extras=True)
 
-    def run(self: Route[_Request], request: _Request) -> Any:
+    def choose_handler(self, *, is_part: bool) -> Callable[Concatenate[_Request_contra, ...], Any]:
+        """Return the function that gives the whole result, or one cell's part of it."""
+        if is_part and self.part is not None:
+            return self.part
+        return self.handler
+
+    def run(self: Route[_Request], request: _Request, *, is_part: bool = False) -> Any:
         """Check a request below /view/v1, and return the handler's result. Raises `Refused`."""
         self.check_scopes(request.scopes)
         given = {"query": request.read_query(self.types.get("query", Input))}
         if self.method != "GET" and self.own_body is None:
             given["body"] = request.read_body(self.types.get("body", Input))
-        return self.handler(request, **{name: value for name, value in given.items() if name in self.types})
+        handler = self.choose_handler(is_part=is_part)
+        return handler(request, **{name: value for name, value in given.items() if name in self.types})
 
 
 class Router(Generic[_Request_contra]):
@@ -187,6 +226,8 @@ class Router(Generic[_Request_contra]):
     ) -> None:
         """Declare a route."""
         options = self._options | options
+        if options.get("merge"):
+            options["spread"] = Spread.ALL_CELLS
         if options["dialect"] is Dialect.VIEW:
             if method == "GET":
                 options.setdefault("scopes", (Scope.READ,))

@@ -15,7 +15,7 @@ from flowplane_engine.protocol.routes.changes import (
     refuse_changes,
     require_again,
 )
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Json, Page
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.alerts import schemas
@@ -53,7 +53,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request]()
+route = Router[_Request](spread=Spread.FIRST_CELL)
 
 
 @route("GET", "alerts")

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from flowplane_engine.languages.bpmn.connector_expressions import SECRET_NAME
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.connectors import schemas
 from flowplane_engine.view.connectors.settings import StoredSecret, Switch
@@ -31,7 +31,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.7.0", "runs no connectors"))
+route = Router[_Request](Since("1.7.0", "runs no connectors"), spread=Spread.REFUSED)
 
 
 @route("GET", "connectors")

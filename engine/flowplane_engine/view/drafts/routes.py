@@ -11,7 +11,7 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.view.drafts import schemas
 from flowplane_engine.view.drafts.store import DraftStore, StoredDraft
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, writing
@@ -26,7 +26,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.7.0", "stores no drafts"))
+route = Router[_Request](Since("1.7.0", "stores no drafts"), spread=Spread.REFUSED)
 
 
 @route("GET", "drafts")

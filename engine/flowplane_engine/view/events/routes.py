@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.events import schemas
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
@@ -30,7 +30,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](FIRST_EVENTS)
+route = Router[_Request](FIRST_EVENTS, spread=Spread.REFUSED)
 
 
 class _Data(msgspec.Struct):

@@ -13,7 +13,7 @@ from flowplane_engine.protocol.routes.changes import (
     FIRST_CHANGES,
     refuse_changes,
 )
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.destinations.registry import EXPORTS
 from flowplane_engine.view.exports import schemas
@@ -31,7 +31,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.5.0", "has no exports"))
+route = Router[_Request](Since("1.5.0", "has no exports"), spread=Spread.REFUSED)
 
 
 def _describe(exporter: Exporter) -> schemas.Export:

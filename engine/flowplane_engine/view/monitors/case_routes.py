@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page, PageQuery
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
@@ -42,7 +42,7 @@ FROM monitor_steps WHERE case_number = (SELECT number FROM monitor_cases WHERE m
 ORDER BY {STEP_ORDER}"""
 _STUCK: Final = "number IN (SELECT number FROM stuck_cases WHERE monitor = ? AND {})"
 
-route = Router[MonitorRequest](FIRST_EVENTS)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.REFUSED)
 
 
 @route("GET", "monitors/{monitor_id}/variants")

@@ -12,7 +12,7 @@ from flowplane_engine.protocol.routes.changes import (
     FIRST_CHANGES,
     make_etag,
 )
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
 from flowplane_engine.view.monitors.comparison import schemas
@@ -38,7 +38,7 @@ _NOT_INSTALLED: Final = (
     "--build-arg EXTRA=conformance, or install flowplane-engine[conformance]."
 )
 
-route = Router[MonitorRequest](FIRST_EVENTS)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.REFUSED)
 
 
 @route("GET", "monitors/{monitor_id}/model", since=FIRST_CHANGES)

@@ -10,7 +10,7 @@ import msgspec
 from flowplane_engine.protocol.key_variables import KeyVariable
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Input, about
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.view.events.store import EventStore
@@ -34,7 +34,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](FIRST_BUSINESS_KEYS)
+route = Router[_Request](FIRST_BUSINESS_KEYS, spread=Spread.REFUSED)
 
 
 class BusinessKeyChoice(Input, kw_only=True):

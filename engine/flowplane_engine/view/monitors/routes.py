@@ -12,7 +12,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import (
     make_etag,
 )
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
 from flowplane_engine.view.monitors import schemas
@@ -34,7 +34,7 @@ class _View(ReadSide, Protocol):
 
 
 MonitorRequest: TypeAlias = FeatureRequest[_View]
-route = Router[MonitorRequest](FIRST_EVENTS)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.REFUSED)
 
 
 def find_tracker(request: MonitorRequest, monitor_id: str = "") -> Tracker:

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.history.sums.histogram import BOUNDS
@@ -38,7 +38,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0", "does not measure the performance of processes"))
+route = Router[_Request](Since("1.8.0", "does not measure the performance of processes"), spread=Spread.REFUSED)
 
 
 @route("GET", "processes/{process_id}/performance")

@@ -7,7 +7,7 @@ import msgspec
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router, Spread
 from flowplane_engine.protocol.types import Input, Key, Page, PageQuery, about
 from flowplane_engine.view.history.attachments import select_ids
 from flowplane_engine.view.node_client import commands
@@ -22,7 +22,7 @@ _FILE: Final = "SELECT file_name, content_type, content_hash FROM attachments WH
 # As Base64, this fits into one of the view's answers.
 _PART_BYTES: Final = 4 * MEGABYTE
 
-route = Router[ViewRequest](FIRST_ATTACHMENTS)
+route = Router[ViewRequest](FIRST_ATTACHMENTS, spread=Spread.REFUSED)
 
 
 class UploadedDocumentQuery(PageQuery, kw_only=True):

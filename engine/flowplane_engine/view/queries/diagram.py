@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from flowplane_engine.previews.drawing import Diagram, draw
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](spread=Spread.REFUSED)
 
 
 @route("GET", "definitions/{definition_key}/diagram")

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
 from flowplane_engine.view.history.tables.rows import read_rows
@@ -52,7 +52,7 @@ _CALLED_INCIDENTS: Final = f"""
 SELECT s.element_id, count(*) FROM {INCIDENTS_BELOW.format("?")}
     CROSS JOIN elements e ON e.key = call CROSS JOIN steps s ON s.id = e.step GROUP BY 1"""
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](spread=Spread.BY_KEY)
 
 
 class InstanceVariableQuery(PageQuery, kw_only=True):

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.support.times import to_ms
@@ -42,7 +42,7 @@ _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](spread=Spread.REFUSED)
 
 
 def select_instances(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.cancellations import REPORT_ROUTE, CancellationReport
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.history.tables.database import transaction
@@ -51,7 +51,7 @@ INSERT INTO interventions SELECT NULL, key, NULL, 'cancel', ?, ended_at, NULL FR
 WHERE +process_id = ? AND state = 'canceled' AND caller IS NULL AND ended_at BETWEEN ? AND ? AND NOT EXISTS (
     SELECT 1 FROM interventions WHERE instance = key AND kind = 'cancel' AND NOT {_IS_UNDONE}) LIMIT 100000"""
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, spread=Spread.REFUSED)
 
 
 def record_intervention(request: ViewRequest, kind: str, instance: int, element: int | None = None) -> None:

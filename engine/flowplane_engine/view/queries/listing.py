@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypedDict, cast
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import Page, PageQuery
@@ -14,12 +14,35 @@ from flowplane_engine.view.history.tables.rows import read_rows
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
 
 # Counting further would take longer than finding the page.
 MAX_TOTAL: Final = 1000
 INVALID_CURSOR: Final = "The cursor is not valid. Use the next_cursor of the previous page."
+
+
+class PageOrder(TypedDict):
+    """What the merge of several cells' pages needs to know. `positions` has that of each item."""
+
+    positions: list[tuple[int, int]]
+    is_descending: bool
+    limit: int
+
+
+class ListedPage(dict[str, Any]):
+    """A `Page` that knows its order, which clients do not get."""
+
+    order: PageOrder
+
+
+def convert_items(page: Page[Any], convert: Callable[[Any], Any]) -> None:
+    """Replace each item in a page of `Listing.read`, and drop those that become None."""
+    order = cast("ListedPage", page).order
+    converted = zip(order["positions"], map(convert, page["items"]), strict=True)
+    kept = {position: item for position, item in converted if item is not None}
+    order["positions"] = list(kept)
+    page["items"] = list(kept.values())
 
 
 @dataclass(slots=True)
@@ -67,10 +90,7 @@ class Listing:
 
     def find(self, database: sqlite3.Connection, page: PageQuery, limit: int) -> list[tuple[int, int]]:
         """Return the positions of the rows after a page's cursor. The second number of each is unique."""
-        if page.order is None:
-            is_descending = self.is_descending
-        else:
-            is_descending = page.order == "desc"
+        is_descending = self._descends(page)
         columns = ", ".join(self.order)
         after = "1"
         values = self.values
@@ -94,12 +114,18 @@ class Listing:
             total = len(found)
         else:
             total = self._count(database)
-        return {
-            "items": [item for _, unique in found[: page.limit] for item in read_rows(database, query, (unique,))],
-            "next_cursor": "{}_{}".format(*found[-2]) if len(found) > page.limit else None,
-            "total": min(total, MAX_TOTAL),
-            "is_total_exact": total <= MAX_TOTAL,
-        }
+        rows = [(it, item) for it in found[: page.limit] for item in read_rows(database, query, (it[1],))]
+        listed = ListedPage(
+            items=[item for _, item in rows],
+            next_cursor="{}_{}".format(*found[-2]) if len(found) > page.limit else None,
+            total=min(total, MAX_TOTAL),
+            is_total_exact=total <= MAX_TOTAL,
+        )
+        listed.order = {"positions": [it for it, _ in rows], "is_descending": self._descends(page), "limit": page.limit}
+        return cast("Page[Any]", listed)
+
+    def _descends(self, page: PageQuery) -> bool:
+        return self.is_descending if page.order is None else page.order == "desc"
 
     def _count(self, database: sqlite3.Connection) -> int:
         if self.may_overlap:

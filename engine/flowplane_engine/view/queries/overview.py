@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.support.times import MINUTE, to_datetime
 from flowplane_engine.view.history.tables.rows import convert
 from flowplane_engine.view.queries import parameters, schemas
@@ -21,7 +21,7 @@ _FIRST_PROCESSES: Final = 5
 _ACTIVITY: Final = """
 SELECT minute, sum(started), sum(started - ended), sum(raised - resolved) FROM activity WHERE minute >= ? GROUP BY 1"""
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](spread=Spread.REFUSED)
 
 
 @route("GET", "stalls")

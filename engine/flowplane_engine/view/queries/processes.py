@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.reader import find_warnings
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
 from flowplane_engine.view.history.definitions import is_camunda7
@@ -51,7 +51,7 @@ WHERE s.process_id = ?1 AND s.element_id = ?1 AND slot >= ?2"""
 # An open page asks every few seconds.
 _find_warnings = lru_cache(maxsize=4)(find_warnings)
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](spread=Spread.REFUSED)
 
 
 def read_processes(request: ViewRequest, limit: int) -> tuple[list[schemas.Process], int]:

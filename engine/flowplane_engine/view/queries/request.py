@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.key_variables import KeyVariable
     from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.stalls.finder import StallFinder
     from flowplane_engine.view.stalls.stall import Stall
@@ -63,6 +64,7 @@ class ReadSide(Protocol):
     settings: ViewSettings
     follower: Follower
     node: NodeClient
+    cells: CellViews
     stalls: StallFinder
 
     @property
@@ -78,13 +80,28 @@ _View_co = TypeVar("_View_co", bound=ReadSide, covariant=True)
 
 @dataclass(frozen=True, slots=True)
 class FeatureRequest(Request, Generic[_View_co]):
-    """A request that the view answers. `now` is the time that it shows."""
+    """A request that the view answers.
+
+    Attributes:
+        now: the time that the view shows.
+        is_part: the result is one cell's part, which goes to the route's `merge`.
+        merged_at: the time of the view that merges the parts, or 0.
+        missing_cells: for `merge`, the cells that have not answered.
+    """
 
     view: _View_co
     now: int
     if_match: tuple[str, ...] | None = ()
     token_version: int = 0
     idempotency_key: str = ""
+    is_part: bool = False
+    merged_at: int = 0
+    missing_cells: tuple[int, ...] = ()
+
+    @property
+    def common_now(self) -> int:
+        """The time from which periods and durations are measured. It is the same for all parts of an answer."""
+        return self.merged_at or self.now
 
     @property
     def database(self) -> sqlite3.Connection:

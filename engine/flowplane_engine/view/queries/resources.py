@@ -3,7 +3,7 @@
 from datetime import datetime
 from typing import Annotated, Final, Literal, TypedDict
 
-from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router, Spread
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.view.queries.listing import Listing
 from flowplane_engine.view.queries.request import ViewRequest
@@ -21,7 +21,7 @@ SELECT key AS resource_key, kind, id, name, version, nullif(resource_name, '') A
     (SELECT count(*) FROM instances WHERE definition = v.key AND state = 'active') AS open_count
 FROM {_VERSIONS} v WHERE key = ?"""
 
-route = Router[ViewRequest](FIRST_RESOURCES)
+route = Router[ViewRequest](FIRST_RESOURCES, spread=Spread.REFUSED)
 
 
 class ResourceVersionQuery(PageQuery, kw_only=True):

@@ -9,7 +9,7 @@ from typing import Annotated, Final, TypedDict
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.types import Input, Key, PageQuery, about
 from flowplane_engine.support.key_paths import split_path
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
@@ -50,7 +50,7 @@ ORDER BY started_at DESC, i.key DESC LIMIT {_MAX_MATCHES}"""
 _decode_object = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _decode_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 
-route = Router[ViewRequest](FIRST_BUSINESS_KEYS)
+route = Router[ViewRequest](FIRST_BUSINESS_KEYS, spread=Spread.REFUSED)
 
 
 class VariableNameQuery(Input, kw_only=True):

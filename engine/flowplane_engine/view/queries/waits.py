@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
@@ -48,7 +48,7 @@ _WORKERS: Final = f"""
 SELECT name, seen_at, seen_at >= ? AS is_connected FROM workers WHERE job_type = ?
 ORDER BY seen_at DESC LIMIT {_MAX_WORKERS}"""
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](spread=Spread.REFUSED)
 
 
 def _read(request: ViewRequest, listing: Listing, wanted: parameters.PlaceQuery, query: str) -> Page[Any]:

@@ -10,7 +10,7 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.sender_keys import KEY_PREFIX, digest_key
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, writing
@@ -26,7 +26,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.7.0", "has no sender keys"))
+route = Router[_Request](Since("1.7.0", "has no sender keys"), spread=Spread.REFUSED)
 
 
 @route("GET", "sender-keys")

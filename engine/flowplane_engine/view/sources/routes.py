@@ -14,7 +14,7 @@ from flowplane_engine.protocol.routes.changes import (
     merge,
     refuse_changes,
 )
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Json
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.destinations.kafka.settings import clean_topic
@@ -37,7 +37,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](FIRST_EVENTS)
+route = Router[_Request](FIRST_EVENTS, spread=Spread.REFUSED)
 
 
 def _describe(reader: Reader) -> schemas.SavedSource:

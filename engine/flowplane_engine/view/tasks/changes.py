@@ -12,7 +12,7 @@ from flowplane_engine.languages.bpmn.assignments import MAX_PRIORITY
 from flowplane_engine.languages.forms.rules import check_submission
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router, Spread
 from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.task_forms import TaskContent
 from flowplane_engine.protocol.types import Input, about
@@ -22,7 +22,7 @@ from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import record_intervention
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
 
-route = Router[ViewRequest](FIRST_TASKS)
+route = Router[ViewRequest](FIRST_TASKS, spread=Spread.BY_KEY)
 
 
 class TaskRelease(Input, kw_only=True):

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Annotated, Final, Protocol, TypeAlias, TypedDict
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.types import PageQuery, about
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide
@@ -47,7 +47,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0", "cannot announce tasks"))
+route = Router[_Request](Since("1.8.0", "cannot announce tasks"), spread=Spread.REFUSED)
 
 
 @route("GET", "task-counter", scopes=(Scope.WORK_TASKS,))

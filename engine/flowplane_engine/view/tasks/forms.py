@@ -7,7 +7,7 @@ import msgspec
 from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router, Spread
 from flowplane_engine.protocol.task_forms import ModelForm, upload_prefix
 from flowplane_engine.protocol.types import about
 from flowplane_engine.support.references import find_references
@@ -17,7 +17,7 @@ from flowplane_engine.view.tasks.changes import read_open_task
 from flowplane_engine.view.tasks.lists import Task, find_task
 from flowplane_engine.view.tasks.variables import StoredForms, read_last_variables
 
-route = Router[ViewRequest](FIRST_TASKS)
+route = Router[ViewRequest](FIRST_TASKS, spread=Spread.BY_KEY)
 
 
 class TaskDocument(TypedDict):

@@ -7,7 +7,7 @@ import msgspec
 
 from flowplane_engine.core.tasks.task_access import TaskCaller, TaskPeople
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router, Spread
 from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.support.key_paths import clean_path, split_path
@@ -45,7 +45,7 @@ SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = tas
 
 Columns: TypeAlias = Annotated[list[Annotated[str, msgspec.Meta(max_length=200)]], msgspec.Meta(max_length=5)]
 
-route = Router[ViewRequest](FIRST_TASKS)
+route = Router[ViewRequest](FIRST_TASKS, spread=Spread.REFUSED)
 
 
 class TaskQuery(PageQuery, kw_only=True):

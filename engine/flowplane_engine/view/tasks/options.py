@@ -5,7 +5,7 @@ from typing import Annotated, Final, Protocol, TypeAlias, TypedDict
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.types import Input, PageQuery, about
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.view.history.tables.rows import to_json
@@ -66,7 +66,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0", "has no columns in its task lists"))
+route = Router[_Request](Since("1.8.0", "has no columns in its task lists"), spread=Spread.REFUSED)
 
 
 @route("GET", "task-options", scopes=(Scope.WORK_TASKS,))

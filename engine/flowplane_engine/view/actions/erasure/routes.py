@@ -14,7 +14,7 @@ from flowplane_engine.protocol.erasures import Erasure, make_digest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import make_change, make_etag, merge
-from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, Router, Since
+from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import MINUTE, SECOND, to_datetime
@@ -66,8 +66,8 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.7.0", "has a fixed retention, and cannot erase data"))
-rest_route = Router[_Request](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.ERASE,))
+route = Router[_Request](Since("1.7.0", "has a fixed retention, and cannot erase data"), spread=Spread.REFUSED)
+rest_route = Router[_Request](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.ERASE,), spread=Spread.REFUSED)
 
 
 @route("GET", "retention")

@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from typing import Final
 
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.repeats import ManualRequest, once
@@ -37,7 +37,7 @@ _LOST_KEYS: Final = (
     "SELECT correlation_key FROM messages WHERE name = ? AND state = ? ORDER BY published_at DESC LIMIT 500"
 )
 
-route = Router[ManualRequest](schemas.FIRST_RUNS)
+route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.REFUSED)
 
 
 @route("GET", "awaited-events")

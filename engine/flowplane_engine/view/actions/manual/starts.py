@@ -13,7 +13,7 @@ from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.languages.forms.rules import check_submission
 from flowplane_engine.languages.variable_json import merge
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.task_forms import ModelForm
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.repeats import ManualRequest, once
@@ -31,7 +31,7 @@ SELECT s.name, coalesce(start_message, (SELECT name FROM waits WHERE owner = s.d
     AND +kind = 'signal'))
 FROM steps s LEFT JOIN step_details USING (id) WHERE s.process_id = ? AND s.element_id = ? AND s.definition = ?"""
 
-route = Router[ManualRequest](schemas.FIRST_RUNS)
+route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.REFUSED)
 
 
 @route("GET", "definitions/{definition_key}/start-options")

@@ -8,7 +8,7 @@ from typing import Final
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.events import broadcast
 from flowplane_engine.view.actions.manual.repeats import ManualRequest, once
@@ -42,7 +42,7 @@ _HOW_TO_CONTINUE: Final = {
     "condition": "This is a condition. Set the variables that it reads.",
 }
 
-route = Router[ManualRequest](schemas.FIRST_RUNS)
+route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.REFUSED)
 
 
 @route("GET", "instances/{instance_key}/waits")

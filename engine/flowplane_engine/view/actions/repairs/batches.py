@@ -11,7 +11,7 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, SEARCH, Forwarding, Router
+from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, SEARCH, Forwarding, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Key
 from flowplane_engine.view.actions.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
@@ -40,7 +40,7 @@ _Id = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 # A filter can test variables, so each route with a filter also needs the scope for searches.
 _BY_FILTER: Final = Forwarding(required=("filter",), is_change=True)
 
-route = Router[RepairRequest](FIRST_SEARCHES, dialect=Dialect.REST)
+route = Router[RepairRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.REFUSED)
 
 
 class _Selection(msgspec.Struct):

@@ -11,7 +11,7 @@ import msgspec
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page, PageQuery
 from flowplane_engine.support.nesting import TOO_DEEP, is_too_deep
 from flowplane_engine.view.actions.repairs import schemas
@@ -69,7 +69,7 @@ class _View(ReadSide, Protocol):
 
 
 RepairRequest: TypeAlias = FeatureRequest[_View]
-route = Router[RepairRequest]()
+route = Router[RepairRequest](spread=Spread.REFUSED)
 
 
 @route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED, has_dry_run=True)

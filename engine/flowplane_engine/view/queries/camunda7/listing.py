@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
@@ -56,7 +56,9 @@ class Listing:
 
 def make_router(*further_scopes: Scope) -> Router[ViewRequest]:
     """Return a router for routes that a token may use if it reads instances, or has one of these scopes."""
-    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, scopes=(Scope.READ_INSTANCES, *further_scopes))
+    return Router(
+        FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, scopes=(Scope.READ_INSTANCES, *further_scopes), spread=Spread.REFUSED
+    )
 
 
 def add_lists(route: Router[ViewRequest], path: str, listing: Listing, *methods: str) -> None:

@@ -8,7 +8,7 @@ import msgspec
 
 from flowplane_engine.core.records.decision_records import MAX_VALUE_BYTES, Cell, RecordedDecision
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.business_keys import show_business_keys
@@ -27,7 +27,7 @@ _STEPS: Final = """
 SELECT failure, inputs, rules, decision, id, name, version, is_table, result FROM decision_instances
 WHERE evaluation = ? ORDER BY number"""
 
-route = Router[ViewRequest](FIRST_DECISIONS)
+route = Router[ViewRequest](FIRST_DECISIONS, spread=Spread.REFUSED)
 
 
 @route("GET", "decision-results")

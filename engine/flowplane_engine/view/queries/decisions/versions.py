@@ -12,7 +12,7 @@ from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.definitions import is_camunda7
 from flowplane_engine.view.history.tables.rows import read_rows
@@ -32,7 +32,7 @@ SELECT d.key AS decision_key, d.id AS decision_id, coalesce(nullif(d.name, ''), 
     (SELECT max(evaluated_at) FROM decision_instances WHERE id = d.id) AS last_evaluated_at
 FROM decisions d JOIN decision_files f ON f.key = d.file WHERE d.key = ?"""
 
-route = Router[ViewRequest](FIRST_DECISIONS)
+route = Router[ViewRequest](FIRST_DECISIONS, spread=Spread.REFUSED)
 
 
 @route("GET", "decisions")

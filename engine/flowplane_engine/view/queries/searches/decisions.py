@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, ValueKind, compare, whether
@@ -118,7 +118,7 @@ _DETAILS: Final = {
 }
 _WITH_DETAILS: Final = replace(DECISION_INSTANCES, members={**DECISION_INSTANCES.members, **_DETAILS})
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 route.add("POST", "/decision-definitions/search", partial(search, _DECISIONS), forwarding=SEARCH)
 route.add("GET", "/decision-definitions/{key}", partial(get, _DECISIONS))
 route.add("POST", "/decision-requirements/search", partial(search, _FILES), forwarding=SEARCH)

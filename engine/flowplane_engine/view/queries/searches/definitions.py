@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, whether
@@ -42,7 +42,7 @@ DEFINITIONS: Final = Searchable(
     filters={"isLatestVersion": whether(IS_LATEST, otherwise="1")},
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 
 
 @route("POST", "/process-definitions/search", forwarding=SEARCH)

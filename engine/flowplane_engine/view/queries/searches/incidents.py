@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.calls import WITH_CALLED
 from flowplane_engine.view.queries.request import ViewRequest
@@ -59,7 +59,7 @@ INCIDENTS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 
 
 @route("POST", "/process-instances/{key}/incidents/search", forwarding=SEARCH)

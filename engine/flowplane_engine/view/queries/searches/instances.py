@@ -7,7 +7,7 @@ from functools import partial
 from typing import Final
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
@@ -139,7 +139,7 @@ INSTANCES: Final = Searchable(
     order=("startDate",),
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 route.add("POST", "/process-instances/search", partial(search, INSTANCES), forwarding=SEARCH)
 route.add("GET", "/process-instances/{key}", partial(get, INSTANCES))
 route.add("POST", "/element-instances/search", partial(search, ELEMENTS), forwarding=SEARCH)

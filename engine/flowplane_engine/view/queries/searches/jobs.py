@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.history.jobs import MAX_DISTANCE
@@ -116,5 +116,5 @@ JOBS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 route.add("POST", "/jobs/search", partial(search, JOBS), forwarding=SEARCH)

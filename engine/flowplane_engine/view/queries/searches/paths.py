@@ -6,7 +6,7 @@ import json
 from typing import Any, Final
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Forwarding, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Forwarding, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.request import ViewRequest
@@ -36,7 +36,7 @@ FROM elements e CROSS JOIN step_details sd ON sd.id = e.step
 WHERE e.instance IN ({{}}) AND {ELEMENTS.where} AND (sd.type != 'MULTI_INSTANCE_BODY' OR {_IS_BLOCKED})
 GROUP BY 1 ORDER BY min(e.step)"""
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 
 
 @route("GET", "/process-instances/{key}/sequence-flows")

@@ -7,7 +7,7 @@ from typing import Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.subscriptions import START_KEY
 from flowplane_engine.view.queries.request import ViewRequest
@@ -78,6 +78,6 @@ CORRELATIONS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 route.add("POST", "/message-subscriptions/search", partial(search, SUBSCRIPTIONS), forwarding=SEARCH)
 route.add("POST", "/correlated-message-subscriptions/search", partial(search, CORRELATIONS), forwarding=SEARCH)

@@ -6,7 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import read_date, read_tests
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_states
@@ -88,7 +88,7 @@ _LISTED_MEMBERS: Final = {
     "creationDate": column("l.created", _DATE, is_required=True),
 }
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, spread=Spread.REFUSED)
 
 
 @route("POST", "/user-tasks/search")

@@ -13,7 +13,7 @@ import msgspec
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import (
     JSON_OPERAND,
@@ -151,7 +151,7 @@ def choose_variables(request: ViewRequest) -> Searchable:
     return _PREVIEWS if truncates == "true" else VARIABLES
 
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.REFUSED)
 
 
 @route("POST", "/variables/search", scopes=(Scope.READ_INSTANCES,), forwarding=SEARCH)

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Final
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.queries.request import ViewRequest
@@ -49,5 +49,5 @@ WAIT_STATES: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
 route.add("POST", "/element-instances/wait-states/search", partial(search, WAIT_STATES), forwarding=SEARCH)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.view.history.calls import WITH_CALLED
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.instance import ELEMENT, STEPS, describe_path, find_instance
@@ -55,7 +55,7 @@ LEFT JOIN waits w ON w.key = coalesce(j.key, e.key + e.job) WHERE e.key = ? ORDE
 _INCIDENTS: Final = """
 SELECT message, raised_at, ended_at FROM incidents WHERE instance = ? AND owner = ? ORDER BY key DESC LIMIT 20"""
 
-route = Router[ViewRequest](Since("1.7.0", "keeps no earlier variables or attempts"))
+route = Router[ViewRequest](Since("1.7.0", "keeps no earlier variables or attempts"), spread=Spread.BY_KEY)
 
 
 @route("GET", "instances/{instance_key}/step")

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.sample import models
 from flowplane_engine.view.actions.manual.sample.models import PROCESS_ID
@@ -36,7 +36,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since(schemas.FIRST_RUNS.release, "has no sample shop"))
+route = Router[_Request](Since(schemas.FIRST_RUNS.release, "has no sample shop"), spread=Spread.REFUSED)
 
 
 @route("GET", "sample")
