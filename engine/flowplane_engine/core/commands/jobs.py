@@ -58,6 +58,8 @@ class Jobs:
         if is_limited:
             limit = min(limit, self._state.count_available(type_, self._state.now))
             if not limit:
+                if next(self._list_ready(type_, keys), None) is not None:
+                    self._limits.note_refusal(type_)
                 return []
         if keys:
             jobs = list(islice(self._list_ready(type_, keys), limit))

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 MAX_LIMITED_TYPES: Final = 100
 # A share is idle while it moves, so a partition with waiting jobs keeps its place in the line for this long.
 TURN_MS: Final = 2000
+# A share waits this long for the worker that has asked for it. A worker that got nothing may pause for a minute.
+_ASKED_MS: Final = 90_000
 
 
 @dataclass(slots=True)
@@ -33,6 +35,7 @@ class _Turn:
 
     began_at: int = 0
     served_at: int = 0
+    asked_until: int = 0
 
 
 class JobLimits:
@@ -56,9 +59,17 @@ class JobLimits:
             self._find_turn(grant.job_type).began_at = self._state.now
         self._tokens.emit(ShareReceived(grant))
 
+    def note_refusal(self, job_type: str) -> None:
+        """Note that a worker wants particular jobs here, so that free places on other partitions are no use to it."""
+        grant = self._state.job_shares.own[job_type].grant
+        if not count_room(grant.limit, grant.allowed):
+            self._find_turn(job_type).asked_until = self._state.now + _ASKED_MS
+
     def note_activation(self, job_type: str, count: int) -> None:
         """Count jobs of a limited type that were just activated."""
-        self._find_turn(job_type).served_at = self._state.now
+        turn = self._find_turn(job_type)
+        turn.served_at = self._state.now
+        turn.asked_until = min(turn.asked_until, self._state.now + TURN_MS)
         if self._state.job_shares.own[job_type].grant.limit.per_second:
             self._tokens.emit(ShareUsed(job_type, self._state.now, count))
 
@@ -86,6 +97,7 @@ class JobLimits:
             for job_type, share in self._state.job_shares.own.items()
             if job_type in self._state.ready_jobs or not _is_at_rest(share)
         ]
+        times += [turn.asked_until for turn in self._turns.values() if turn.asked_until > after]
         return min(filter(None, times), default=None)
 
     def note_due_check(self) -> None:
@@ -115,6 +127,7 @@ class JobLimits:
             is_turn_over = not last.wanted or abs(state.now - turn.began_at) >= TURN_MS
             if not is_turn_over:
                 report.priority = max(report.priority, last.priority)
+        report.is_asked = bool(report.wanted) and 0 < turn.asked_until - state.now <= _ASKED_MS
         if is_turn_over:
             report.served_at = turn.served_at or last.served_at
             if report.served_at != last.served_at or report.priority != last.priority:

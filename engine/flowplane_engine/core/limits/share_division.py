@@ -70,8 +70,10 @@ def _divide(limit: JobAmount, pool: JobAmount, reports: Collection[ReportShare])
 def _deal(left: int, reports: Collection[ReportShare]) -> dict[int, int]:
     """Serve the waiting partitions by priority. Among equals, the one that was served longest ago gets the odd job."""
     counts = dict.fromkeys(sorted(report.partition for report in reports), 0)
-    waiting = sorted((it for it in reports if it.wanted), key=lambda it: (-it.priority, it.served_at, it.partition))
-    for _, group in groupby(waiting, attrgetter("priority")):
+    waiting = [it for it in reports if it.wanted]
+    # Jobs that a worker has asked for come first, because the others may be jobs that no worker wants.
+    waiting.sort(key=lambda it: (not it.is_asked, -it.priority, it.served_at, it.partition))
+    for _, group in groupby(waiting, attrgetter("is_asked", "priority")):
         equals = list(group)
         while left and equals:
             portion = max(left // len(equals), 1)

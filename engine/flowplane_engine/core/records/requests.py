@@ -156,6 +156,7 @@ class ReportShare(_Request, tag=14):
         held: it uses no more than this until its next grant.
         wanted: 0 unless jobs wait for a larger share. Then `priority` is their highest one.
         served_at: about when it has last activated a job.
+        is_asked: a worker has asked for particular jobs while it had no share.
     """
 
     job_type: str
@@ -165,6 +166,7 @@ class ReportShare(_Request, tag=14):
     wanted: int = 0
     priority: int = 0
     served_at: int = 0
+    is_asked: bool = False
 
 
 class ClusterVariable(msgspec.Struct, array_like=True, frozen=True, gc=False):

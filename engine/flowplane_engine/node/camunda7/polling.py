@@ -111,11 +111,17 @@ class Poll:
         sources = []
         for fetch in self._topics:
             ready = []
+            at_limit = []
             for replica in self._node.replicas.values():
                 if count := min(replica.state.count_available(fetch.topic, now), self._limit):
                     ready.append(_Source(replica.id, fetch, _rank_first(replica.state, fetch.topic, count)))
+                elif fetch.topic in replica.state.ready_jobs:
+                    at_limit.append(_Source(replica.id, fetch, _rank_first(replica.state, fetch.topic, 1)))
             if ready and fetch.topic in self._queries:
                 ready = await self._narrow(ready, self._queries[fetch.topic])
+                if at_limit and not ready:
+                    # The free places of a job limit are with other tasks. A partition that is asked sends for them.
+                    ready = await self._narrow(at_limit, self._queries[fetch.topic])
             sources += ready
         # Among equals, chance decides, so that a long queue does not starve the others.
         random.shuffle(sources)

@@ -93,6 +93,8 @@ class JobDispatcher:
         if not request.wait_ms:
             self._hand_out_to(waiter, request.limit, self.own)
             if not waiter.pending_jobs:
+                if request.keys:
+                    self._settle_limits()
                 return []
             self._host.request_commit()
         return await self.own.poll(waiter)
@@ -149,6 +151,9 @@ class JobDispatcher:
                         limit = min(free_slots, share)
                     self._hand_out_to(waiter, limit, waiters)
                     has_served |= free_slots > 0
+        self._settle_limits()
+
+    def _settle_limits(self) -> None:
         engine = self._host.engine
         if not engine.state.limited_jobs:
             return

@@ -208,6 +208,29 @@ def test_a_worker_that_chooses_its_jobs_stays_within_the_limit():
     assert scenario.do(scenario.engine.activate_jobs, "pay", 1, HOUR_MS, "worker", [first.key]) == []
 
 
+def test_a_share_leaves_unwanted_jobs_for_a_worker_that_chooses_and_returns_if_the_worker_stays_away():
+    cluster = Workers(JobAmount(1))
+    cluster.start(2, {"rank": 9})
+    cluster.fill(2, 3)
+    keys = [job.key for job in cluster.leaders[3].state.ready_jobs["pay"].list_first(2)]
+
+    def choose():
+        cluster.agree()
+        return cluster.do(3, "activate_jobs", "pay", 1, HOUR_MS, "worker", keys)
+
+    assert choose() == []
+    cluster.wait(60)
+    (job,) = choose()
+    cluster.do(3, "complete_job", job.key)
+    cluster.wait(2)
+    assert choose() == []
+    cluster.agree()
+    assert cluster.take(2) == []
+    assert cluster.leaders[3].next_due() == cluster.now + 90_000
+    cluster.wait(90)
+    assert [job.priority for job in cluster.take_all()] == [9]
+
+
 def test_every_end_of_an_activation_frees_its_place_also_on_disk(tmp_path):
     with Stores(tmp_path) as stores:
         scenario = Twins(stores, None, MODEL)

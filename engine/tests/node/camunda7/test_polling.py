@@ -98,6 +98,19 @@ def test_a_poll_with_a_filter_uses_the_whole_limit_although_one_partition_has_al
         assert ours.fetch(name, businessKey="k", limit=1, wait_ms=60_000)
 
 
+def test_tasks_that_nobody_wants_do_not_keep_a_job_limit_from_a_poll_with_a_filter(ours, node, name):
+    ours.deploy(model(name, external(name, attributes='camunda:taskPriority="${rank}"')))
+    ours.post(f"http://127.0.0.1:{node.port}/view/v1/job-limits", type=name, concurrent_jobs=1)
+    ours.start(name, "unwanted", variables=values(rank=9))
+    partitions = []
+    while len(set(partitions)) < 2:
+        partitions.append(partition_of_key(int(ours.start(name, "wanted", variables=values(rank=0)))))
+
+    for _ in partitions:
+        (task,) = ours.fetch(name, businessKey="wanted", wait_ms=60_000)
+        ours.report(task, "complete")
+
+
 @pytest.mark.faults
 @pytest.mark.parametrize("takes_snapshot", [False, True])
 def test_locks_failures_and_types_outlast_paging_and_a_kill(tmp_path, name, takes_snapshot):
