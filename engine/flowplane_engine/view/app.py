@@ -124,7 +124,7 @@ class View:
         self.drafts = DraftStore(store)
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
-        self.task_counters = TaskCounters()
+        self.task_counters = TaskCounters(database)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None

@@ -49,6 +49,7 @@ REPLICATED_TABLES: Final = (
     Table("interventions", 250),
     Table("maskings", 100),
     Table("first_attempts", 100),
+    Table("task_counters", 4),
     Table("repair_items", 2000),
     Table(
         "repairs",

@@ -4,15 +4,19 @@ import pytest
 from flowplane_engine.languages.bpmn.assignments import write_time
 from flowplane_engine.protocol.key_variables import KeyVariable
 from flowplane_engine.protocol.messages import ViewSettings
+from flowplane_engine.view.settings.replication.part import Origin
+from flowplane_engine.view.settings.replication.rows import Rows
+from flowplane_engine.view.startup import REPLICATED_TABLES
 from tests.languages.bpmn.build import end, process, start, user_task
 from tests.view.scenario import ViewScenario
 from tests.view.tasks.members import ADA, ASSIGNMENT, BEN, CY, listed, open_task, scopes_of, work
 
+MODEL = process(start(), user_task("approve", native=True, assignment=ASSIGNMENT), end())
+
 
 @pytest.fixture
 def office(tmp_path):
-    model = process(start(), user_task("approve", native=True, assignment=ASSIGNMENT), end())
-    return ViewScenario(model, settings=ViewSettings(str(tmp_path)))
+    return ViewScenario(MODEL, settings=ViewSettings(str(tmp_path)))
 
 
 def ask(office, caller, path, **parameters):
@@ -89,3 +93,19 @@ def test_the_counter_rises_only_when_a_task_arrives_or_becomes_overdue(office):
     assert count() > overdue > offered
     work(office, older, ADA, "complete")
     assert count() == 0
+
+
+def test_the_counter_stays_the_same_in_another_view_and_during_a_rebuild(office):
+    successor = ViewScenario(MODEL)
+    for scenario in (office, successor):
+        open_task(scenario, owner=ADA.address)
+    counter = ask(office, ADA, "task-counter")["counter"]
+    for table in REPLICATED_TABLES:
+        source = Rows(office.database, table)
+        for entry_id in source.list_ids():
+            Rows(successor.database, table).write(entry_id, source.read(entry_id), Origin.REPLICA)
+    successor.wait(60)
+    assert ask(successor, ADA, "task-counter")["counter"] == counter > 0
+    successor.view.follower.rebuild()
+    successor.database.execute("DELETE FROM task_inboxes")
+    assert ask(successor, ADA, "task-counter")["counter"] == counter
