@@ -26,6 +26,11 @@ PAST_MS: Final = 8 * 7 * DAY
 _ACTIVITY_MS: Final = 25 * HOUR
 _PACE_BY_MINUTE_MS: Final = 3 * HOUR
 _AT_ONCE: Final = 500
+_TOPICS_SHARE: Final = 0.1
+# The table and its index both have the name and the key.
+_TOPIC_BYTES: Final = """
+SELECT avg(40 + 2 * length(CAST(name || correlation_key AS BLOB)))
+FROM (SELECT * FROM topics ORDER BY seen_at DESC LIMIT 100)"""
 
 _DELETE_LARGE_VALUES: Final = "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} ORDER BY rowid LIMIT {1})"
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
@@ -90,7 +95,7 @@ def free_space(
             _delete_evaluations(database, _find_oldest(database, outcome) or now + 1, losses, at_once)
             or _delete_instances(database, outcome, now + 1, losses, at_once)
         ):
-            _delete_messages_before_instances(database, now, losses)
+            _delete_messages_before_instances(database, now, losses, max_bytes)
             left = measure_excess()
             still_needed = at_once * left // max(excess - left, 1)
             at_once = max(min(still_needed, 2 * at_once, _AT_ONCE), 1)
@@ -144,16 +149,28 @@ def _delete_evaluations(
     return bool(count)
 
 
-def _delete_messages_before_instances(database: sqlite3.Connection, now: int, losses: LossCounter) -> None:
+def _delete_messages_before_instances(
+    database: sqlite3.Connection, now: int, losses: LossCounter, max_bytes: int
+) -> None:
     """Keep messages as far back as the instances that they belong to.
 
     The messages that have reached no instance stay for at least an hour, because they show a problem. If all messages
-    stayed that long, a busy hour of them would displace every ended instance.
+    stayed that long, a busy hour of them would displace every ended instance. The topics of that hour stay as
+    far as their share of the space allows, because they tell a duplicate from a message that nobody has waited for.
     """
     (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
     _delete_messages(database, min(oldest or now, now - HOUR), losses)
     if oldest is not None and oldest > now - HOUR:
-        _delete_messages(database, oldest, losses, states="'received', 'late'")
+        topics_before = min(oldest, _find_topics_cutoff(database, _TOPICS_SHARE * max_bytes))
+        _delete_messages(database, oldest, losses, states="'received', 'late'", topics_before=topics_before)
+
+
+def _find_topics_cutoff(database: sqlite3.Connection, max_bytes: float) -> int:
+    """Return the time since which the topics take about so many bytes, or 0 if all of them take less."""
+    (row_bytes,) = database.execute(_TOPIC_BYTES).fetchone()
+    query = "SELECT seen_at FROM topics ORDER BY seen_at DESC LIMIT 1 OFFSET ?"
+    (cutoff,) = database.execute(query, (int(max_bytes / (row_bytes or 1)),)).fetchone() or (0,)
+    return int(cutoff)
 
 
 def _delete_messages(
@@ -161,16 +178,18 @@ def _delete_messages(
     before: int,
     losses: LossCounter | None = None,
     states: str = "'received', 'late', 'unmatched'",
+    topics_before: int | None = None,
 ) -> bool:
     ended = f"SELECT key FROM messages WHERE state IN ({states}) AND published_at < ? LIMIT ?"
     unused = "SELECT name, correlation_key FROM topics WHERE seen_at < ? LIMIT ?"
     values = (before, 4 * _AT_ONCE)
+    topic_values = values if topics_before is None else (topics_before, 4 * _AT_ONCE)
     changes = database.total_changes
     with transaction(database):
         count = database.execute(f"DELETE FROM messages WHERE key IN ({ended})", values).rowcount
         if losses:
             losses.add(LossKind.MESSAGES, count)
-        database.execute(f"DELETE FROM topics WHERE (name, correlation_key) IN ({unused})", values)
+        database.execute(f"DELETE FROM topics WHERE (name, correlation_key) IN ({unused})", topic_values)
     return database.total_changes > changes
 
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.protocol.manual_actions import SAMPLE_MESSAGE
 from flowplane_engine.support.times import DAY, HOUR, MINUTE, describe_duration
+from flowplane_engine.view.history.losses import list_losses
 from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS, find_limit
 from flowplane_engine.view.stalls.near_misses import are_sent_again, diagnose_messages, list_waiting_keys, pair_keys
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
@@ -21,6 +23,7 @@ _MAX_NAMES: Final = 200
 _MAX_MESSAGES: Final = 500
 # How long messages may lie unclaimed if none of their name has ever been received.
 _NEVER_RECEIVED_MS: Final = 20 * MINUTE
+_MAY_BE_DUPLICATES: Final = "They may also be duplicates of messages that the history has deleted for lack of space."
 _NAMES: Final = f"""
 SELECT DISTINCT name FROM (
     SELECT * FROM (SELECT name FROM messages WHERE state = 'unmatched' AND published_at > ?1 ORDER BY published_at DESC
@@ -67,4 +70,6 @@ def find_unmatched_messages(database: sqlite3.Connection, now: int) -> Iterator[
             f"{count_of(len(lost), 'message')} of this name reached no instance in {describe_duration(now - oldest)}. "
             f"The last had the correlation key “{lost[0][2][:100]}”. {facts}"
         )
+        if any(loss.kind == LossKind.MESSAGES for loss in list_losses(database, now)):
+            explanation = f"{explanation.strip()} {_MAY_BE_DUPLICATES}"
         yield Stall(Reason.UNMATCHED_MESSAGE, summary, explanation.strip(), advice, len(lost), oldest, name)

@@ -55,3 +55,18 @@ def test_a_busy_hour_of_messages_leaves_room_for_the_newest_instances():
     assert measure_bytes(scenario.database)[0] <= max_bytes
     assert newest in scenario.keys(limit=1000)
     assert ("unmatched_message", "paid", 3) in scenario.stalls()
+    assert "may also be duplicates" in scenario.ask("stalls", reason="unmatched_message")["items"][0]["explanation"]
+
+
+def test_a_full_history_recognizes_duplicates_for_the_instances_that_it_has_deleted():
+    scenario = ViewScenario(process(start(), catch("paid", message("paid", "=id")), end()))
+    max_bytes = measure_bytes(scenario.database)[0] + 100_000
+    for number in range(200):
+        scenario.wait(1)
+        scenario.start({"id": str(number), "note": "x" * 1000})
+        scenario.publish("paid", str(number))
+    list(retention.free_space(scenario.database, max_bytes, scenario.now, scenario.losses))
+    assert 0 < len(scenario.keys(limit=1000)) < 100
+    for number in range(3):
+        scenario.publish("paid", str(number))
+    assert scenario.ask("stalls", reason="unmatched_message")["items"] == []
