@@ -1,10 +1,12 @@
 """Another node's view takes over with all that was acknowledged, and a node without files copies them."""
 
 import shutil
-from contextlib import ExitStack
+import sqlite3
+from contextlib import ExitStack, closing
 
 import pytest
 from flowplane_engine.view.checkpoint import scrub
+from flowplane_engine.view.history.sums.store import Sums
 from tests.node.backup.store import with_limit
 from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
@@ -165,8 +167,18 @@ def test_a_node_without_files_turns_to_the_peer_that_has_room_for_a_checkpoint(c
         assert cluster.nodes[2].errors.rpartition("view_copied ")[2].startswith(f"node={roomy}")
 
 
-def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluster):
+def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluster, connect):
+    def count_summed():
+        with closing(sqlite3.connect(node.folder / "view/view.db")) as database:
+            rows = database.execute("SELECT content FROM sums WHERE kind = 'instance'").fetchall()
+        return sum(Sums.decode(content).completed for (content,) in rows)
+
     node = cluster.nodes[standby := (wait_for_views(cluster) + 1) % 3]
+    # The log loses the first orders, so that only a copy can bring back their sums.
+    for _ in range(3):
+        finish_order(connect(standby))
+        cluster.take_snapshots()
+    wait_until(lambda: count_summed() == 3)
     node.stop()
     damage_unread_page(node.folder / "view/view.db")
     assert scrub(node.folder).damaged_files == ["view/view.db"]
@@ -179,6 +191,7 @@ def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluste
     wait_for_views(cluster)
     assert not scrub(node.folder).damaged_files
     assert not list(node.folder.glob("*.damaged-*"))
+    wait_until(lambda: count_summed() == 3)
 
 
 @pytest.mark.parametrize("file", sample(["view/view.db", "events/events.db"], in_ci=["view/view.db"]))
