@@ -13,7 +13,7 @@ from flowplane_engine.core.commands.deployments import Deployments
 from flowplane_engine.core.commands.due_items import DueItemFailed, DueItems
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import Modifier
-from flowplane_engine.core.commands.recovery import take_back_lost_settings
+from flowplane_engine.core.commands.recovery import renumber_requests, take_back_lost_settings
 from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.execution.execution import Execution
 from flowplane_engine.core.flow.command_limits import (
@@ -228,6 +228,9 @@ class EngineBase:
                 self._job_limits.take_report(request)
             case requests.SetClusterVariables():
                 adopt_variables(self._tokens, request)
+            case requests.Renumber():
+                # The mark asks nothing of the receiver.
+                pass
             case _:
                 assert_never(request)
 
@@ -243,3 +246,8 @@ class EngineBase:
             self._tokens.emit(RequestsDelivered(receiver, number))
         if was_salvaged:
             take_back_lost_settings(self._tokens, receiver, receiver_format)
+
+    def renumber_requests(self, receiver: int, received: int, receiver_format: int) -> None:
+        """Continue a salvaged outbox after the last number that its receiver in another cell has on disk."""
+        renumber_requests(self._tokens, receiver, received)
+        take_back_lost_settings(self._tokens, receiver, receiver_format)

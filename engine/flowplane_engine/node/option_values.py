@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 import re
-from dataclasses import dataclass
-from ipaddress import ip_network
+from dataclasses import dataclass, replace
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 from typing import Final
 
@@ -31,6 +31,22 @@ class Address:
         if ":" in self.host:
             return f"[{self.host}]:{self.port}"
         return f"{self.host}:{self.port}"
+
+    @property
+    def for_listening(self) -> Address:
+        """Where a server with this address listens: everywhere if the host is a name, which may not resolve yet."""
+        if is_ip_address(self.host):
+            return self
+        return replace(self, host="0.0.0.0")  # noqa: S104
+
+
+def is_ip_address(host: str) -> bool:
+    """Return whether a host is given by its address, not by a name."""
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 def parse_endpoint(text: str) -> str:

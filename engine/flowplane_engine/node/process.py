@@ -59,6 +59,7 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from flowplane_engine.node.exchange.joining import CellExchange
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.settings import Settings
@@ -84,6 +85,7 @@ class NodeParts(NamedTuple):
     freeze: FreezeKeeper
     fence: Fence
     sharing: AccessSharing
+    exchange: CellExchange | None
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -105,6 +107,7 @@ def connect_parts(
     """Build a node. Only a single one uses the clock: a cluster agrees on its time."""
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server, clock)
+    cells = _join_cells(node, settings, versions)
     entries = EntryStore(node, Cipher(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
     revocations = Revocations(folder.path)
@@ -169,12 +172,12 @@ def connect_parts(
     freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, freeze, access)
     management = ManagementServer([*status.routes, *backups.routes, *freeze.routes, *access.routes, *node.routes])
-    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing)
+    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, cells)
 
 
 async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
     """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
-    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing = parts
+    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, exchange = parts
     await fence.start()
     await management.start(settings.management)
     await freeze.start()
@@ -183,8 +186,9 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     running = asyncio.create_task(node.run())
     listening = asyncio.create_task(freeze.run())
     fencing = asyncio.create_task(fence.run())
+    linking = [asyncio.create_task(exchange.run())] if exchange else []
     stopped = watch_stop()
-    for task in (running, listening, fencing):
+    for task in (running, listening, fencing, *linking):
         task.add_done_callback(lambda _: stopped.set())
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
@@ -193,7 +197,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
         await stopped.wait()
-        for task in (fencing, listening):
+        for task in (fencing, listening, *linking):
             if task.done():
                 task.result()
     finally:
@@ -219,6 +223,9 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
             await asyncio.wait([running], timeout=GRACE_SECONDS)
         else:
             await running
+        for task in linking:
+            task.cancel()
+            await asyncio.wait([task])
         management.stop()
 
 
@@ -238,6 +245,15 @@ def _make_node(
     from flowplane_engine.node.cluster.node import ClusterNode  # noqa: PLC0415
 
     return ClusterNode(settings, folder, versions.current, capacity)
+
+
+def _join_cells(node: Node, settings: Settings, versions: DataVersions) -> CellExchange | None:
+    if settings.cells is None:
+        return None
+    # Import lazily to save memory in clusters of one cell.
+    from flowplane_engine.node.exchange.joining import CellExchange  # noqa: PLC0415
+
+    return CellExchange(node, settings.cells, versions.current)
 
 
 async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:

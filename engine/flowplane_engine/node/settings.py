@@ -33,7 +33,7 @@ from flowplane_engine.node.option_values import (
 )
 from flowplane_engine.storage.backup_location import Source, StoreSettings
 from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
-from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.layout import FIRST_CELL, Layout
 from flowplane_engine.storage.versions import Origin
 from flowplane_engine.support.exit_codes import Problem
 from flowplane_shared.aws_identity import find_identity_kind
@@ -52,10 +52,18 @@ _TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-ne
 
 @dataclass(frozen=True, slots=True)
 class ClusterSettings:
-    """Where the nodes reach the log servers, where these reach each other, and the secret that all of them share."""
+    """Where a cell's nodes reach its log servers, where these reach each other, and the cluster's secret."""
 
     log_servers: tuple[Address, ...]
     log_routes: tuple[Address, ...]
+    secret: str = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class CellSettings:
+    """Where each node of a cluster with several cells listens for the other cells, and the cluster's secret."""
+
+    links: tuple[Address, ...]
     secret: str = field(repr=False)
 
 
@@ -66,6 +74,7 @@ class Settings:
     data: Path
     layout: Layout
     cluster: ClusterSettings | None
+    cells: CellSettings | None
     log_server_program: str
     listen: Address
     shares_port: bool
@@ -145,8 +154,11 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     node_id_help = "this node's number in its cluster, or a name that ends in -NUMBER (%(default)s)"
     add("node-id", "NUMBER", node_id_help, type=parse_node_id, default="0")
     secret = f"the nodes share {PREFIX}CLUSTER_SECRET"
-    add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=parse_hosts)
+    add("log-servers", "HOST:PORT,...", f"the log servers of each cell's nodes; {secret}", type=parse_hosts)
     add("log-routes", "HOST:PORT,...", "where these log servers reach each other", type=parse_hosts)
+    cells_help = "how many cells share the partitions and nodes; can be raised, but not lowered (%(default)s)"
+    add("cells", "NUMBER", cells_help, type=parse_partitions, default="1")
+    add("cell-links", "HOST:PORT,...", "where nodes 0, 1, 2 and so on listen for other cells", type=parse_hosts)
     add("log-server-program", "FILE", "your own nats-server (default: the installed one)", default="")
     add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=parse_address)
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
@@ -243,15 +255,21 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--token-url needs --token-keys")
     if args.memory_size and not 0 < (args.memory_limit or 0) <= args.memory_size:
         parser.error("--memory-size needs a --memory-limit that is not larger")
-    message_partitions = args.message_partitions or 0
-    if message_partitions > args.partitions:
-        parser.error("--message-partitions cannot be more than --partitions")
     _check_move(parser, args)
-    cluster = _read_cluster(parser, args, environment)
+    layout = _read_layout(parser, args)
+    cluster = None
+    cells = None
+    secret = ""
+    if layout.is_cluster or layout.cell_size:
+        secret = _read_secret(parser, environment)
+    if layout.is_cluster:
+        own = slice(layout.first_node, layout.first_node + layout.replicas)
+        cluster = ClusterSettings(args.log_servers[own], args.log_routes[own], secret)
+    if layout.cell_size:
+        cells = CellSettings(args.cell_links, secret)
     store = _read_store(parser, args, environment)
     if args.from_single_node and not (cluster and args.require_data):
         parser.error("--from-single-node needs --log-servers, and --require-data yes on all nodes")
-    replicas = len(cluster.log_servers) if cluster else 1
     webhook_networks = args.webhook_networks or ()
     if args.test and not webhook_networks:
         webhook_networks = _LOOPBACK
@@ -260,8 +278,9 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         runs_connectors = not args.test
     return Settings(
         data=args.data,
-        layout=Layout(args.partitions, replicas, args.node_id, message_partitions),
+        layout=layout,
         cluster=cluster,
+        cells=cells,
         log_server_program=args.log_server_program,
         listen=args.listen,
         shares_port=args.share_port,
@@ -293,7 +312,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         requires_data=args.require_data,
         is_from_single_node=args.from_single_node,
         salvage=args.salvage,
-        sealing_keys=_read_encryption_keys(environment, store, cluster),
+        sealing_keys=_read_encryption_keys(environment, store, secret),
         is_test=args.test,
     )
 
@@ -331,21 +350,52 @@ def _check_move(parser: _Parser, args: argparse.Namespace) -> None:
             parser.error("--prefetch needs --restore-from PREFIX/NUMBER, with the prefix of --backup-prefix")
 
 
-def _read_cluster(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> ClusterSettings | None:
+def _read_layout(parser: _Parser, args: argparse.Namespace) -> Layout:
+    message_partitions = args.message_partitions or 0
+    if message_partitions > args.partitions:
+        parser.error("--message-partitions cannot be more than --partitions")
+    replicas = _count_replicas(parser, args)
+    if args.cells == 1:
+        if len(args.cell_links or ()) > replicas:
+            parser.error("--cell-links names the nodes of several cells, so it needs --cells")
+        if args.node_id and replicas == 1:
+            parser.error("a --node-id above 0 needs --log-servers or --cells")
+        return Layout(args.partitions, replicas, args.node_id, message_partitions)
+    nodes = args.cells * replicas
+    links = args.cell_links or ()
+    if args.partitions % args.cells:
+        parser.error("--partitions counts those of all cells, so it must be a multiple of --cells")
+    if len(links) != nodes:
+        parser.error(f"--cell-links must name one address for each of the cluster's {nodes} nodes")
+    if len(set(links).difference(args.log_servers or (), args.log_routes or ())) < nodes:
+        parser.error("all addresses in --cell-links, --log-servers and --log-routes must differ")
+    if args.node_id >= nodes:
+        parser.error(f"the cluster has {nodes} nodes, so --node-id must be from 0 to {nodes - 1}")
+    if args.from_single_node:
+        parser.error("--from-single-node makes one cell of three nodes. Add further cells afterwards")
+    cell, node_id = divmod(args.node_id, replicas)
+    cell_size = args.partitions // args.cells
+    return Layout(args.partitions, replicas, node_id, message_partitions, FIRST_CELL + cell, cell_size)
+
+
+def _count_replicas(parser: _Parser, args: argparse.Namespace) -> int:
     servers = args.log_servers or ()
     routes = args.log_routes or ()
+    cells: int = args.cells
     if not servers and not routes:
-        if args.node_id:
-            parser.error("a --node-id above 0 needs --log-servers")
-        return None
-    if len(servers) not in {3, 5} or len(routes) != len(servers):
-        parser.error("--log-servers and --log-routes must both name the same 3 or 5 log servers")
+        return 1
+    if len(servers) not in {3 * cells, 5 * cells} or len(routes) != len(servers):
+        parser.error("--log-servers and --log-routes must both name the same 3 or 5 log servers for each cell")
     if len({*servers, *routes}) < 2 * len(servers):
         parser.error("all addresses in --log-servers and --log-routes must differ")
+    return len(servers) // cells
+
+
+def _read_secret(parser: _Parser, environment: Mapping[str, str]) -> str:
     secret = environment.get(f"{PREFIX}CLUSTER_SECRET", "").strip()
     if len(secret) < MIN_SECRET_LENGTH:
         parser.error(f"a cluster needs {PREFIX}CLUSTER_SECRET, with at least {MIN_SECRET_LENGTH} random characters")
-    return ClusterSettings(servers, routes, secret)
+    return secret
 
 
 def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> StoreSettings | None:
@@ -379,9 +429,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     )
 
 
-def _read_encryption_keys(
-    environment: Mapping[str, str], store: StoreSettings | None, cluster: ClusterSettings | None
-) -> tuple[str, ...]:
+def _read_encryption_keys(environment: Mapping[str, str], store: StoreSettings | None, secret: str) -> tuple[str, ...]:
     """Return the configured keys, followed by the node's other secrets and the empty key as fallbacks.
 
     A node has no secret only if its settings never leave its folder.
@@ -389,8 +437,8 @@ def _read_encryption_keys(
     keys = environment.get(f"{PREFIX}SEALING_KEYS", "").replace(",", " ").split()
     if store:
         keys.append(store.secret_key)
-    if cluster:
-        keys.append(cluster.secret)
+    if secret:
+        keys.append(secret)
     return (*keys, "")
 
 

@@ -7,10 +7,11 @@ import fcntl
 import os
 import time
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT
-from flowplane_engine.storage.layout import FORMAT, Layout
+from flowplane_engine.storage.layout import CELLS_FORMAT, FORMAT, Layout
 from flowplane_engine.storage.log.last_record import LastRecord, open_last_records
 from flowplane_engine.storage.snapshots import SnapshotFolder
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -81,11 +82,20 @@ class DataFolder:
         self.check_format()
         self.check_layout()
         self.layout = self.layout.with_at_least(Layout.read(self.path).partitions)
-        self.last_records = open_last_records(self.path / "position", self.layout.partitions)
+        self.last_records = open_last_records(self.path / "position", self.layout.partition_ids)
 
     def check_layout(self) -> None:
         """Raise `CannotRun` if the folder has data of another layout."""
-        if (self.path / "format").exists() and (found := Layout.read(self.path)).original != self.layout.original:
+        if not (self.path / "format").exists():
+            return
+        found = Layout.read(self.path)
+        if not self.layout.keeps_cells_of(found):
+            raise CannotRun(
+                Problem.INVALID_SETTING,
+                f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. "
+                "Cells can only be added, and each new one gets as many partitions as the first has.",
+            )
+        if found.original != self.layout.original:
             raise CannotRun(
                 Problem.INVALID_SETTING,
                 f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. A single "
@@ -98,6 +108,9 @@ class DataFolder:
         """Have each later start run at least this many partitions, whatever its settings say."""
         if partitions > (found := Layout.read(self.path)).partitions:
             self.raise_format(CONTROLS_FORMAT)
+            if 0 < self.layout.cell_size < partitions:
+                self.raise_format(CELLS_FORMAT)
+                found = replace(found, cell_size=self.layout.cell_size)
             found.with_at_least(partitions).write(self.path)
 
     def _lock(self, name: str, wait_seconds: float) -> int:

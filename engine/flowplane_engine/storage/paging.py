@@ -75,7 +75,7 @@ class Paging:
         self._snapshots = snapshots
         self._folder = snapshots.path / PAGES
         self._layout = partition, layout.message_partitions
-        self._budget = find_budget(memory_limit_bytes) // layout.partitions
+        self._budget = find_budget(memory_limit_bytes) // len(layout.partition_ids)
         self.file = PageFile(self._folder)
         self._attached: tuple[State, Eviction] | None = None
         self._unconfirmed: int | None = None

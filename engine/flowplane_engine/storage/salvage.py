@@ -10,6 +10,7 @@ import os
 import time
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.log.frames import find_records
@@ -88,6 +89,7 @@ async def _salvage(folder: DataFolder) -> str:
     for partition, replay in replays.items():
         last_position = apply_stored_records(replay, folder, partition)
         replay.engine.state.last_key += count_lost_keys(last_position - replay.position)
+        mark_salvaged_outboxes(replay.engine.state.outboxes, folder.layout.partition_ids)
         state = states[partition] = SavedState(last_position + 1, replay.engine)
         snapshots[partition].set_damaged_aside()
         snapshots[partition].save(state.position, state.engine.list_tables)

@@ -1,4 +1,4 @@
-"""Requests in both directions over one socket, between a node and its view."""
+"""Requests in both directions over one socket, between a node and its view, or a node of another cell."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ logger = logging.getLogger(__name__)
 
 # Whether it is a reply, the request's number, and the content's length.
 _HEADER: Final = struct.Struct("<?QI")
+# The number of a message that needs no reply.
+_UNNUMBERED: Final = 0
 
 
 class ChannelClosed(Exception):
@@ -74,6 +76,14 @@ class Channel:
         finally:
             del self._waiting[number]
 
+    def tell(self, content: bytes) -> None:
+        """Send a message whose reply is not needed."""
+        self._send(_UNNUMBERED, content, is_reply=False)
+
+    async def finish(self, seconds: float) -> None:
+        """Wait for the replies that are being prepared."""
+        await self._replying.wait(seconds)
+
     def _send(self, number: int, content: bytes, *, is_reply: bool) -> None:
         if not self._writer.is_closing():
             self._writer.writelines((_HEADER.pack(is_reply, number, len(content)), content))
@@ -96,7 +106,9 @@ class Channel:
 
     async def _answer(self, number: int, content: bytes) -> None:
         try:
-            self._send(number, await self._reply(content), is_reply=True)
+            reply = await self._reply(content)
+            if number != _UNNUMBERED:
+                self._send(number, reply, is_reply=True)
         except Exception as error:  # noqa: BLE001 - its message may hold workflow data
             logger.error("view_request_failed reason=%s", describe_failure(error))
             self.failure = error

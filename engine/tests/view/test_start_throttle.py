@@ -5,14 +5,16 @@ from collections import defaultdict
 from types import SimpleNamespace
 
 import pytest
+from flowplane_engine.node.cells.other_cells import OtherCells
+from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.errors import Overloaded
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions import view_lag
-from flowplane_engine.node.partitions.node import Member
 from flowplane_engine.node.view_host import start_throttle
 from flowplane_engine.node.view_host.start_throttle import StartThrottle, find_deciding_lag
 from flowplane_engine.protocol.roles import Fitness, ViewReport
 from flowplane_engine.storage.disk import DataDisk
+from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.log.stream import Log
 from tests.languages.bpmn import build as b
 from tests.node.cluster.client import wait_until
@@ -29,6 +31,7 @@ def knowing(*views):
     """Return what node 0 knows, from each view's report and lag."""
     return SimpleNamespace(
         layout=SimpleNamespace(node_id=0),
+        cells=OtherCells(Layout()),
         members=[Member(number, "", 0, view_lag=lag) for number, (_, lag) in enumerate(views)],
         view_report=views[0][0],
         list_peer_views=lambda: {number: report for number, (report, _) in enumerate(views) if number},

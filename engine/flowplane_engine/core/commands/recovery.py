@@ -6,17 +6,20 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
-from flowplane_engine.core.records.requests import Subscribe
+from flowplane_engine.core.records.events import RequestsDelivered
+from flowplane_engine.core.records.requests import Renumber, Subscribe
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.core.state.listings import list_waits
 from flowplane_engine.core.tables.instances import MessageSubscription
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Container, Iterator, Mapping
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import PartitionRequest
     from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.outbox import Outbox
+    from flowplane_engine.core.tables.snapshot_rows import PartitionRow
 
 
 def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
@@ -44,3 +47,24 @@ def take_back_lost_settings(tokens: Tokens, receiver: int, receiver_format: int)
         require_format(tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
         for request in state.list_variables_and_limits():
             tokens.send(receiver, request)
+
+
+def mark_salvaged_outboxes(outboxes: Mapping[int, Outbox | PartitionRow], own_cell: Container[int]) -> None:
+    """Put a mark at the end of each of a salvaged partition's outboxes for other cells.
+
+    The receiver may know the next numbers from requests that this log has lost, and would skip new requests with those
+    numbers. Its cell may be down for long, so the mark must outlast restarts.
+    """
+    for receiver, outbox in outboxes.items():
+        if receiver not in own_cell:
+            outbox.sent += 1
+            outbox.pending.append(Renumber())
+
+
+def renumber_requests(tokens: Tokens, receiver: int, received: int) -> None:
+    """Send the requests that follow an outbox's mark again, in their order, with numbers that were never used."""
+    outbox = tokens.state.outboxes[receiver]
+    later = [request for request in outbox.pending if not isinstance(request, Renumber)]
+    tokens.emit(RequestsDelivered(receiver, max(received, outbox.sent)))
+    for request in later:
+        tokens.send(receiver, request)

@@ -9,7 +9,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import LATEST_FORMAT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Mapping
 
     from flowplane_engine.core.records.requests import Controls
     from flowplane_engine.core.state.state import State
@@ -41,6 +41,23 @@ class Limits(NamedTuple):
     document_count: int = 20_000
 
 
+class RemotePartitions(NamedTuple):
+    """What the partitions of other cells have reported. A node has no replicas of them.
+
+    Attributes:
+        has_signals: one of them is delivering a signal in portions.
+        stopped_subscriptions: the keys of message subscriptions whose trees are stopped, and must not grow.
+        signal_starts: how many processes a signal of each name starts.
+    """
+
+    has_signals: bool
+    stopped_subscriptions: frozenset[int]
+    signal_starts: Mapping[str, int]
+
+
+_NO_OTHER_CELLS: Final = RemotePartitions(has_signals=False, stopped_subscriptions=frozenset(), signal_starts={})
+
+
 @dataclass(slots=True)
 class MemoryLimits:
     """The node's memory and its shortages. Only a leader's decisions depend on these, so nodes need not agree.
@@ -51,7 +68,7 @@ class MemoryLimits:
         pause_ms: how long a postponed step waits. Under a clock that can stand still, it must be 0.
         refusal: during a shortage, why new work is rejected.
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
-        list_others: returns this node's replicas of the other partitions.
+        list_others: returns this node's replicas of the other partitions of its cell.
         find_common_format: returns the highest data format that all running nodes read.
     """
 
@@ -62,6 +79,7 @@ class MemoryLimits:
     max_growth: int | None = None
     list_others: Callable[[], Iterable[State]] = tuple
     find_common_format: Callable[[], int] = lambda: LATEST_FORMAT
+    remote: RemotePartitions = _NO_OTHER_CELLS
 
     @property
     def default_limits(self) -> Limits:

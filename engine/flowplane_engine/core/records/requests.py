@@ -185,6 +185,10 @@ class SetClusterVariables(_Request, tag=15):
     is_complete: bool = False
 
 
+class Renumber(_Request, tag=16):
+    """Marks where a salvage has cut an outbox for another cell. It is never sent (`core.commands.recovery`)."""
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -201,4 +205,5 @@ PartitionRequest: TypeAlias = (
     | GrantShare
     | ReportShare
     | SetClusterVariables
+    | Renumber
 )

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import Subscribe
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message
 
@@ -103,9 +104,11 @@ class Backlogs:
         return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
 
     def _is_held(self, key: int) -> bool:
-        """Return whether a subscription's tree is stopped, and must not grow. Stopped trees are never on disk."""
-        states = self._state, *self._tokens.budgets.memory_limits.list_others()
-        return any(key in state.waits and state.waits[key].owner.root.key in state.stopped for state in states)
+        """Return whether a subscription's tree is stopped, and must not grow."""
+        memory_limits = self._tokens.budgets.memory_limits
+        if key in memory_limits.remote.stopped_subscriptions:
+            return True
+        return any(is_stopped(state, key) for state in (self._state, *memory_limits.list_others()))
 
     def queues(self, message: Message, process_id: str) -> bool:
         """Return whether a message must queue behind a process's backlog. The subscriptions must be loaded."""
@@ -123,3 +126,8 @@ class Backlogs:
         # A message that could expire before its turn overtakes the others.
         is_moving = self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(backlog.key)
         return is_moving and message.expires_at >= state.now + _MIN_QUEUED_MS
+
+
+def is_stopped(state: State, key: int) -> bool:
+    """Return whether a partition has a subscription, and its tree is stopped. Stopped trees are never on disk."""
+    return key in state.waits and state.waits[key].owner.root.key in state.stopped

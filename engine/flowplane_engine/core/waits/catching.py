@@ -272,7 +272,7 @@ class EventCatcher:
                 self._tokens.budgets.check_start(*(receiver.owner.element.id for receiver in receivers))
             except CommandRejected as rejection:
                 raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
-        starts = sum(map(_is_start, receivers))
+        starts = sum(map(_is_start, receivers)) + self._tokens.budgets.memory_limits.remote.signal_starts.get(name, 0)
         self._send_signal(
             subscriptions, self._tokens.chains.throw(instance, name, variables, starts), instance.root.key
         )

@@ -115,10 +115,10 @@ class Archiver:
 
     @property
     def _is_responsible(self) -> bool:
-        return self._node.replicas[1].partition.is_leading and not self._node.is_held
+        return self._node.first_replica.partition.is_leading and not self._node.is_held
 
     async def _run(self) -> None:
-        while not self._node.is_ready or self._node.find_leader(1) is None:
+        while not self._node.is_ready or self._node.find_leader(self._node.first_replica.id) is None:
             await asyncio.sleep(_READY_POLL_SECONDS)
         while True:
             # A new leader does not know how old the last restore point is, and a move's target has none.

@@ -22,7 +22,7 @@ import msgspec
 from msgspec.structs import replace
 
 from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
-from flowplane_engine.core.partitioning import FIRST_PARTITION, PARTITION_SHIFT, partition_of_key
+from flowplane_engine.core.partitioning import PARTITION_SHIFT, partition_of_key
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.camunda7.commands import Fetch, LockedTask, Report
 from flowplane_engine.node.gateway.camunda7.external_tasks import make_request
@@ -129,7 +129,7 @@ class Poll:
 
     async def _narrow(self, sources: list[_Source], query: Json) -> list[_Source]:
         """Return the sources of one topic with only the tasks that the view finds."""
-        paused = sorted(self._node.replicas[FIRST_PARTITION].state.paused)
+        paused = sorted(self._node.first_replica.state.paused)
         query = query | {"notPaused": paused, "maxResults": self._limit + _SPARE_CANDIDATES}
         # Otherwise, a partition that has used up its share of a job limit could fill the list.
         query["partitionIn"] = [source.partition for source in sources]
@@ -161,7 +161,7 @@ class Poll:
         return [task for _, task in sorted(ranked, key=itemgetter(0))], errors
 
     async def _ask(self, fetch: Fetch, partition: int, limit: int) -> list[LockedTask]:
-        if self._node.find_leader(partition) is None:
+        if self._node.find_any_leader(partition) is None:
             raise Unavailable(f"Partition {partition} has no leader. Try again soon.")
         return _decode_tasks(await self._cluster.run(partition << PARTITION_SHIFT, replace(fetch, limit=limit)))
 

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
 from flowplane_engine.node.camunda7 import definitions, events, external_tasks, instances, tasks, variables
 from flowplane_engine.node.camunda7.request import Camunda7Request, Cluster
@@ -68,7 +67,7 @@ class Camunda7Service:
         scopes = check_access(head, self._authorize)
         found = find_route("GET" if head.method == "HEAD" else head.method, Dialect.CAMUNDA7.read_path(head.target))
         found.route.check_scopes(scopes)
-        limits = self._cluster.node.replicas[FIRST_PARTITION].partition.memory_limits
+        limits = self._cluster.node.first_replica.partition.memory_limits
         if limits.find_common_format() < FLOW_CONTROL_FORMAT:
             reason = f"This API needs release {FIRST_CAMUNDA7.release} on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)

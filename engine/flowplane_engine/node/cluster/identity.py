@@ -16,6 +16,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from flowplane_engine.node.option_values import is_ip_address
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.log.client import TLS_NAME, make_tls_context
 
 if TYPE_CHECKING:
@@ -36,16 +38,28 @@ class ClusterIdentity:
     """
 
     def __init__(self, settings: ClusterSettings, layout: Layout, origin: Origin) -> None:
-        def derive(purpose: str) -> bytes:
-            subject = f"{purpose} {layout.message_partitions} {layout.replicas} {origin.timeline} {origin.backup}"
-            return hmac.digest(os.fsencode(settings.secret), subject.encode(), "sha256")
-
-        self.password = "key" + derive("password").hex()
-        hosts = [TLS_NAME, *(route.host for route in settings.log_routes)]
-        descriptor = _create_memory_file()
-        os.write(descriptor, _make_certificate(Ed25519PrivateKey.from_private_bytes(derive("key")), hosts))
-        self.file = f"/proc/self/fd/{descriptor}"
+        # The first cell keeps the identity that it had as the only one.
+        cell = "" if layout.cell == FIRST_CELL else f" of cell {layout.cell}"
+        self.password = "key" + _derive(f"password{cell}", settings.secret, layout, origin).hex()
+        key = _derive(f"key{cell}", settings.secret, layout, origin)
+        self.file = _write_certificate(key, [TLS_NAME, *(route.host for route in settings.log_routes)])
         self.tls = make_tls_context(self.file)
+
+
+def make_link_identity(secret: str, layout: Layout, origin: Origin) -> str:
+    """Return a file like that of `ClusterIdentity`, by which the nodes of different cells know each other."""
+    return _write_certificate(_derive(f"key for cells of {layout.cell_size}", secret, layout, origin), [TLS_NAME])
+
+
+def _derive(purpose: str, secret: str, layout: Layout, origin: Origin) -> bytes:
+    subject = f"{purpose} {layout.message_partitions} {layout.replicas} {origin.timeline} {origin.backup}"
+    return hmac.digest(os.fsencode(secret), subject.encode(), "sha256")
+
+
+def _write_certificate(key: bytes, hosts: list[str]) -> str:
+    descriptor = _create_memory_file()
+    os.write(descriptor, _make_certificate(Ed25519PrivateKey.from_private_bytes(key), hosts))
+    return f"/proc/self/fd/{descriptor}"
 
 
 def _create_memory_file() -> int:
@@ -75,12 +89,3 @@ def _name_of(host: str) -> x509.GeneralName:
     if is_ip_address(host):
         return x509.IPAddress(ipaddress.ip_address(host))
     return x509.DNSName(host.rstrip("."))
-
-
-def is_ip_address(host: str) -> bool:
-    """Return whether a host is given by its address, not by a name."""
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True

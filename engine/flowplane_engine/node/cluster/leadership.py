@@ -27,7 +27,7 @@ class Leadership:
         self._layout = layout
         self._nodes = nodes
         # While nodes run different numbers of partitions, they count only these, or they would disagree on the loads.
-        self._shared = min(len(node.replicas) for node in nodes)
+        self._shared = min(max(node.replicas) for node in nodes)
         self.leaders: dict[int, Heartbeat] = {}
         self.damaged: set[int] = set()
         for partition in layout.partition_ids:
@@ -63,7 +63,7 @@ class Leadership:
 
     @property
     def common_partitions(self) -> int:
-        """How many partitions the cluster can grow to now: 0 unless all log servers' nodes run, and all can lead."""
+        """The last partition that this cell can take now: 0 unless all log servers' nodes run, and all can lead."""
         has_log_servers = {node.node_id for node in self._nodes}.issuperset(range(self._layout.replicas))
         if has_log_servers and all(map(_is_ready_for_more, self._nodes)):
             return self._shared
@@ -89,7 +89,7 @@ class Leadership:
             for partition, leader in self.leaders.items()
             if leader.node_id == node_id and partition <= self._shared
         ]
-        if not led or len(self.leaders) < self._layout.partitions:
+        if not led or len(self.leaders) < len(self._layout.partition_ids):
             return None
         load = self._count_load()
         is_short = self.leaders[led[0]].is_short_of_disk

@@ -6,7 +6,6 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.storage.log.errors import LogUnavailable
 
 if TYPE_CHECKING:
@@ -59,7 +58,7 @@ class LogChecks:
         is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
         if not is_new or replica.id in leadership.damaged:
             return False
-        first = self._replicas[FIRST_PARTITION]
+        first = self._replicas[min(self._replicas)]
         census = self._data.take_census()
         is_first_start = self._creates_logs and not census.absent_nodes and not census.has_founder
         return is_first_start or (first.is_current and replica.id > first.known_partitions)

@@ -10,7 +10,7 @@ import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.node.cluster.identity import is_ip_address
+from flowplane_engine.node.option_values import is_ip_address
 from flowplane_engine.storage.log.client import LogClient, RequestFailed
 from flowplane_engine.storage.log.errors import LogUnavailable, StorageDisabled
 from flowplane_engine.storage.log.server import SYSTEM_USER, LogServer, check_durability
@@ -79,8 +79,8 @@ class ClusterLogServer(LogServer):
         self._next_check = 0.0
         self._exits = 0
         self._had_full_disk = False
-        self.listens_on = _to_bind(own)
-        self._route = _to_bind(settings.log_routes[node_id])
+        self.listens_on = own.for_listening
+        self._route = settings.log_routes[node_id].for_listening
         routes = (f'"nats://{route}"' for other, route in enumerate(settings.log_routes) if other != node_id)
         self._settings = _CONFIGURATION.format(
             listen=self.listens_on, route=self._route, routes=", ".join(routes), file=identity.file
@@ -195,13 +195,6 @@ class ClusterLogServer(LogServer):
             elif log.partition not in self.holes:
                 logger.error("log_replica_damaged partition=%d records=%d", log.partition, state["num_deleted"])
                 self.holes[log.partition] = state["last_seq"]
-
-
-def _to_bind(address: Address) -> Address:
-    """Listen everywhere if the host is a name: it may not resolve until this node runs."""
-    if is_ip_address(address.host):
-        return address
-    return replace(address, host="0.0.0.0")  # noqa: S104
 
 
 def _check_available(address: Address) -> None:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.tables.snapshot_rows import Tables, read_tables
 from flowplane_engine.storage.log.errors import LogUnavailable
@@ -15,7 +16,7 @@ from flowplane_engine.storage.salvage import count_lost_keys
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Container
 
     from flowplane_engine.storage.log.replicated import ReplicatedLog
     from flowplane_engine.storage.snapshots import SnapshotFolder
@@ -71,7 +72,7 @@ class KeptState:
                         self._state = None
                         return
 
-    async def salvage(self, highest_position: int) -> None:
+    async def salvage(self, highest_position: int, own_cell: Container[int]) -> None:
         """Replace the log with an empty one that follows the kept state. Safe to repeat.
 
         Raises:
@@ -83,7 +84,7 @@ class KeptState:
                 return
             known = max(highest_position, await self._log.find_end())
             assert self._state is not None
-            state = partial(_skip_keys, self._state, count_lost_keys(known - self.position))
+            state = partial(_skip_lost_numbers, self._state, count_lost_keys(known - self.position), own_cell)
             position = known + _SKIPPED_POSITIONS
             # First the snapshot: if the node dies now, it finds the log too short again, and keeps this state.
             self._snapshots.save(position, state)
@@ -94,7 +95,8 @@ class KeptState:
             logger.warning("log_salvaged partition=%d position=%d", self._log.partition, position)
 
 
-def _skip_keys(list_tables: Callable[[], Tables], count: int) -> Tables:
+def _skip_lost_numbers(list_tables: Callable[[], Tables], keys: int, own_cell: Container[int]) -> Tables:
     tables = list_tables()
-    tables.last_key += count
+    tables.last_key += keys
+    mark_salvaged_outboxes({row.partition: row for row in tables.other_partitions}, own_cell)
     return tables

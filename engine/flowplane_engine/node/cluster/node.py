@@ -10,6 +10,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
+from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.cluster import heartbeats
 from flowplane_engine.node.cluster.calls import PeerCalls
 from flowplane_engine.node.cluster.common_time import CommonTime
@@ -26,7 +27,7 @@ from flowplane_engine.node.cluster.succession import Succession
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.management_server import declare_route
 from flowplane_engine.node.partitions.capacity import Shortage
-from flowplane_engine.node.partitions.node import Member, Node
+from flowplane_engine.node.partitions.node import Node
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, ViewReport
 from flowplane_engine.storage.layout import FORMAT

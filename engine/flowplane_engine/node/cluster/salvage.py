@@ -32,7 +32,7 @@ async def salvage_logs(
             better = further[0].node_id
             continue
         try:
-            await replicas[partition].kept.salvage(leadership.highest_position(partition))
+            await replicas[partition].kept.salvage(leadership.highest_position(partition), replicas)
         except (LogUnavailable, OSError):
             return NOT_READY
         salvaged.append(partition)

@@ -6,7 +6,6 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
@@ -16,12 +15,13 @@ if TYPE_CHECKING:
 _CATCH_UP_SECONDS: Final = 5.0
 
 
-async def catch_up(node: Node, partition: int = FIRST_PARTITION) -> Partition:
-    """Return a partition once it is up to date. Raises `Refused`."""
-    replica = node.replicas[partition]
+async def catch_up(node: Node, partition: int = 0) -> Partition:
+    """Return a partition of this cell once it is up to date, by default one with the definitions. Raises `Refused`."""
+    replica = node.replicas[partition or node.first_replica.id]
     with suppress(TimeoutError):
         async with asyncio.timeout(_CATCH_UP_SECONDS):
             await replica.log.wait_for_acknowledged()
-        if node.is_ready:
+        # A cell that is being added has no definitions yet.
+        if node.is_ready and (partition or replica.id <= replica.known_partitions):
             return replica.partition
     raise Refused("The node is reading its log. Try again soon.", RpcStatus.UNAVAILABLE)

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.partitions.node import Node
 
+CALL_TOPIC: Final = "call"
 # A call waits this long for a leader, so that most clients never notice a change.
 LEADER_WAIT_SECONDS: Final = 10.0
 # Longer than a leader retries an append, plus its waits for results and other partitions.
@@ -31,6 +32,7 @@ _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
 _SETTINGS: Final = frozenset({"SetJobLimit", "ChangeClusterVariable"})
+_MESSAGES: Final = frozenset({"PublishMessage", "CorrelateMessage"})
 _TYPES: Final[dict[str, tuple[Any, Any]]] = {
     method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
     for method in GATEWAY_SERVICE.methods
@@ -88,12 +90,17 @@ class Leaders:
 
     async def call_once(self, partition: int, name: str, request: Any, extra_seconds: float = 0) -> Any:
         """Like `call`, but raise `NotLeader` instead of waiting."""
-        if self._node.replicas[partition].partition.accepts_commands:
+        replica = self._node.replicas.get(partition)
+        if replica is not None and replica.partition.accepts_commands:
             return await self._run_here(partition, name, request)
         call = _encode(
             _ForwardedCall(partition, name, request.SerializeToString(), TRACEPARENT.get(), IDEMPOTENCY_KEY.get())
         )
-        outcome = _decode_outcome(await self._node.forward(partition, call, _RESPONSE_SECONDS + extra_seconds))
+        seconds = _RESPONSE_SECONDS + extra_seconds
+        if replica is None:
+            outcome = _decode_outcome(await self._node.cells.ask_leader(partition, CALL_TOPIC, call, seconds))
+        else:
+            outcome = _decode_outcome(await self._node.forward(partition, call, seconds))
         if outcome.status is None:
             raise NotLeader
         if outcome.status != RpcStatus.OK:
@@ -119,8 +126,10 @@ class Leaders:
         return _encode(_Outcome(RpcStatus.OK, response.SerializeToString()))
 
     async def _run_here(self, partition: int, name: str, request: Any) -> Any:
-        response = await self._handlers[partition][name](request)
         relay = self._node.relay
+        if relay and relay.receivers and name in _MESSAGES:
+            await relay.receivers[partition].wait_until_current()
+        response = await self._handlers[partition][name](request)
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
         if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)

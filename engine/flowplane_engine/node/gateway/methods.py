@@ -5,10 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
 from flowplane_engine.node.gateway.handlers import partition_handlers
-from flowplane_engine.node.gateway.leaders import Leaders
+from flowplane_engine.node.gateway.leaders import CALL_TOPIC, Leaders
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
 from flowplane_engine.node.gateway.routed_jobs import RoutedJobCalls
 from flowplane_engine.node.gateway.routing import Router
@@ -32,10 +31,11 @@ if TYPE_CHECKING:
 
 def node_handlers(node: Node) -> Handlers:
     """Return handlers that answer every call on this node, wherever its partition is led."""
-    if len(node.replicas) == 1 and not node.layout.is_cluster:
-        return partition_handlers(node.replicas[FIRST_PARTITION].partition)
+    if node.layout.partitions == 1 and not node.layout.is_cluster:
+        return partition_handlers(node.first_replica.partition)
     leaders = Leaders(node)
     node.serve_forwarded = leaders.serve_forwarded
+    node.cells.serve(CALL_TOPIC, leaders.serve_forwarded)
     jobs = RoutedJobCalls(node, leaders)
     return {**Router(node, leaders).handlers, "ActivateJobs": jobs.activate, "StreamActivatedJobs": jobs.stream}
 

@@ -1,7 +1,8 @@
 """Chooses the partition of a new instance.
 
 A few starts a second go to the partitions in rotation. More go to one partition for a second at a time, so that they
-share its batches, and to one that this node leads, so that no call is forwarded.
+share its batches, and to one that this node leads, so that no call is forwarded. They leave this node's cell only
+if that cell holds far more than another one, or cannot take them.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class Placement:
     def __init__(self, node: Node) -> None:
         self._node = node
         # Nodes that each start with the first partition would give it more than its share.
-        self._rotation = count(secrets.randbelow(len(node.replicas)))
+        self._rotation = count(secrets.randbelow(node.layout.partitions))
         self._run_ends_at = 0.0
         self._starts = 0
         self._was_busy = False
@@ -48,16 +49,18 @@ class Placement:
             self._starts = 0
             self._chosen = 0
         self._starts += 1
-        if self._chosen and node.find_leader(self._chosen) is not None:
+        if self._chosen and node.find_any_leader(self._chosen) is not None:
             return self._chosen
         partitions = range(FIRST_PARTITION, node.growth.count_open() + 1)
         leaders = {}
         for partition in partitions:
-            leader = node.find_leader(partition)
+            leader = node.find_any_leader(partition)
             if leader is not None:
                 leaders[partition] = leader
         if not leaders:
             return FIRST_PARTITION
+        if node.cells.reports:
+            leaders = self._without_shortage(leaders) or leaders
         if not self._was_busy and self._starts <= FEW_STARTS:
             return self._take_next(list(leaders))
         self._chosen = self._take_next(self._list_best(leaders))
@@ -66,12 +69,24 @@ class Placement:
     def _take_next(self, partitions: list[int]) -> int:
         return partitions[next(self._rotation) % len(partitions)]
 
+    def _without_shortage(self, leaders: dict[int, int]) -> dict[int, int]:
+        """The nodes of one cell hold the same instances, but another cell may still have memory and disk space."""
+        short = {member.node_id for member in self._node.all_members if member.shortage}
+        return {partition: leader for partition, leader in leaders.items() if leader not in short}
+
     def _list_best(self, leaders: dict[int, int]) -> list[int]:
         """One client must not fill one partition: its leader alone would run all those timers and jobs."""
         node = self._node
-        own_id = self._node.layout.node_id
-        sizes = {partition: node.replicas[partition].state.count_elements() for partition in leaders}
+        first_node = node.layout.first_node
+        own_id = first_node + node.layout.node_id
+        sizes = {partition: self._count_elements(partition) for partition in leaders}
         fitting = [partition for partition, size in sizes.items() if size <= 2 * min(sizes.values()) + SURPLUS]
-        loads = {member.node_id: member.load for member in node.members}
+        loads = {first_node + member.node_id: member.load for member in node.members}
         idle = {node_id for node_id, load in loads.items() if load < _IDLE_LOAD and loads[own_id] > _BUSY_LOAD}
-        return [partition for partition in fitting if leaders[partition] in {own_id, *idle}] or fitting
+        in_cell = [partition for partition in fitting if partition in node.replicas]
+        return [partition for partition in in_cell if leaders[partition] in {own_id, *idle}] or in_cell or fitting
+
+    def _count_elements(self, partition: int) -> int:
+        if replica := self._node.replicas.get(partition):
+            return replica.state.count_elements()
+        return self._node.cells.partitions[partition].elements

@@ -68,8 +68,9 @@ class RoutedJobCalls:
         node.ready_jobs.check_open()
         wanted.fetch = partial(self._fetch, poll)
         watch = StreamWatch(request.type, PUSHED_JOBS, node.list_states, node.clock.read_ms)
+        watch.has_remote_jobs = lambda: bool(node.ready_jobs.remote.list_offers(request.type))
         pace = None
-        if node.layout.is_cluster:
+        if node.layout.is_cluster or node.layout.cell_size:
             pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state)
         async with aclosing(node.ready_jobs.waiters.stream(Waiter(wanted, watch, pace))) as jobs:
             async for job in jobs:

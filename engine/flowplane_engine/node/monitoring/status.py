@@ -78,7 +78,7 @@ class NodeStatus:
         partitions = [
             {
                 "id": replica.id,
-                "leader": node.find_leader(replica.id),
+                "leader": node.find_any_leader(replica.id),
                 "position": replica.log.last_position,
                 "snapshot_position": replica.snapshotting.position,
                 "log_bytes": replica.log.size,
@@ -91,8 +91,11 @@ class NodeStatus:
             "state": node.state,
             "reason": node.problem or node.capacity.shortage or "",
             "data_loss": node.describe_loss(),
-            "node_id": node.layout.node_id,
-            "nodes": [member.node_id for member in node.members],
+            "node_id": node.layout.first_node + node.layout.node_id,
+            "nodes": [node.layout.first_node + member.node_id for member in node.members],
+            "cell": node.layout.cell,
+            "cells": node.layout.cells,
+            "unreachable_cells": node.cells.list_unreachable(),
             "partitions": partitions,
             "healthy_partitions": sum(partition["leader"] is not None for partition in partitions),
             "open_partitions": node.growth.count_open(),

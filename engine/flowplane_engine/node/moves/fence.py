@@ -9,7 +9,6 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.backup.owner import OwnerLookup
 from flowplane_engine.storage.replacement import explain_replacement, mark_replaced
 from flowplane_engine.support.tasks import cancel_all
@@ -85,7 +84,7 @@ class Fence:
     async def _ask(self) -> None:
         owner = await self._lookup.ask_store()
         self._follow(owner or 0)
-        is_due = time.monotonic() >= self._url_due_at and self._node.replicas[FIRST_PARTITION].partition.is_leading
+        is_due = time.monotonic() >= self._url_due_at and self._node.first_replica.partition.is_leading
         if owner is None or is_due:
             self._url_due_at = time.monotonic() + _POLLS_PER_URL * POLL_SECONDS
             if (answer := await self._lookup.ask_url()) is not None:

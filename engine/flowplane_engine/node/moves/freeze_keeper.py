@@ -9,7 +9,6 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT
 from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response, read_number
 from flowplane_engine.support.exit_codes import CannotRun
@@ -130,7 +129,7 @@ class FreezeKeeper:
     async def _request(self, number: int, *, is_lifted: bool) -> bool:
         """Request a freeze or its lifting. Return whether a log has the change, so that it outlasts this node."""
         node = self._node
-        common_format = node.replicas[FIRST_PARTITION].partition.memory_limits.find_common_format()
+        common_format = node.first_replica.partition.memory_limits.find_common_format()
         if node.state != "serving" or common_format < CONTROLS_FORMAT:
             return False
         self._freeze.request(number, is_lifted=is_lifted)

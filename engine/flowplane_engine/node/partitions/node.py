@@ -1,4 +1,4 @@
-"""What every node has: a replica of each partition.
+"""What every node has: a replica of each partition of its cell.
 
 `node.partitions.single` and `node.cluster.node` decide who leads them.
 """
@@ -8,11 +8,13 @@ from __future__ import annotations
 import asyncio
 from abc import ABC, abstractmethod
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine import __version__
+from flowplane_engine.node.cells.other_cells import OtherCells
+from flowplane_engine.node.cells.remote_jobs import RemoteJobs
+from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.freeze_switch import FreezeSwitch
@@ -21,6 +23,7 @@ from flowplane_engine.node.partitions.ready_jobs import ReadyJobs
 from flowplane_engine.node.partitions.relay import Relay
 from flowplane_engine.node.partitions.tracing import TracingSwitch
 from flowplane_engine.node.partitions.view_lag import ViewLag
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogDamaged
 from flowplane_engine.storage.records import UnknownRecord
@@ -41,24 +44,11 @@ if TYPE_CHECKING:
 _SNAPSHOT_CHECK_SECONDS: Final = 1.0
 
 
-@dataclass(frozen=True, slots=True)
-class Member:
-    """A running node, and where clients reach it."""
-
-    node_id: int
-    host: str
-    port: int
-    version: str = __version__
-    shortage: str = ""
-    load: float = 0.0
-    view_lag: float | None = None
-    quiet_for: int = 0
-
-
 class Node(ABC):
-    """Runs the partitions on this node.
+    """Runs the partitions on this node. Nodes and their ids are those of its cell, unless a method says otherwise.
 
     Attributes:
+        first_replica: the cell's lowest partition. Like every partition, it has the definitions and controls.
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
@@ -75,11 +65,13 @@ class Node(ABC):
         self.replicas = replicas
         self.clock = clock
         self.capacity = capacity
-        self.growth = PartitionGrowth(replicas, folder)
+        self.first_replica = replicas[self.layout.partition_ids[0]]
+        self.cells = OtherCells(self.layout)
+        self.growth = PartitionGrowth(replicas, folder, self.cells)
         self.relay: Relay | None = None
-        if len(replicas) > 1:
+        if self.layout.partitions > 1:
             self.relay = Relay(replicas)
-        self.ready_jobs = ReadyJobs(replicas)
+        self.ready_jobs = ReadyJobs(replicas, RemoteJobs(self.cells, clock.read_ms))
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.freeze = FreezeSwitch(replicas.values(), folder, self.tracing)
         self.replaced_by = 0
@@ -155,6 +147,26 @@ class Node(ABC):
         return [
             Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.freeze.quiet_for)
         ]
+
+    @property
+    def all_members(self) -> list[Member]:
+        """The running nodes of all cells that this node reaches, by their ids in the cluster."""
+        members = [replace(member, node_id=self.layout.first_node + member.node_id) for member in self.members]
+        members += [report.member for report in self.cells.reports.values()]
+        return sorted(members, key=lambda member: member.node_id)
+
+    def find_any_leader(self, partition: int) -> int | None:
+        """Like `find_leader`, but for a partition of any cell, and with the node's id in the cluster."""
+        if partition not in self.replicas:
+            return self.cells.leaders.get(partition)
+        leader = self.find_leader(partition)
+        if leader is None:
+            return None
+        return self.layout.first_node + leader
+
+    def list_cells(self) -> range:
+        """Return the cells that may have data. A cell that is still to be added is not among them."""
+        return range(FIRST_CELL, self.layout.find_cell(self.growth.recorded) + 1)
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """Have a partition's leader on another node answer a call.

@@ -104,6 +104,7 @@ class Partition:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         tracer: None while the cluster exports no traces.
         is_frozen: the partition runs no command, although this node may lead.
+        has_full_outboxes: too many requests wait for other cells, so new work is refused.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
@@ -111,6 +112,7 @@ class Partition:
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.tracer: Tracer | None = None
         self.is_frozen = False
+        self.has_full_outboxes = False
         self._is_halted = False
         self._freeze = NO_FREEZE
         self._is_replicated = is_replicated
@@ -238,6 +240,9 @@ class Partition:
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
             raise Overloaded(shortage.message)
+        if is_growing and self.has_full_outboxes:
+            self.counts.refusals += 1
+            raise Overloaded("Too much work waits for a cell that is down or behind. Try again when it has caught up.")
 
     def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.

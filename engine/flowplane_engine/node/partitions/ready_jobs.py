@@ -2,13 +2,14 @@
 
 A partition that this node leads serves them itself. For the others, this node's replicas show where jobs are ready, and
 only then is that leader asked. So a worker never gets more jobs than it asked for, and outlasts a change of leader.
+For the partitions of other cells, their offers take the place of replicas.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final, TypeVar
 from zlib import crc32
 
@@ -19,6 +20,8 @@ from flowplane_engine.support.tasks import BackgroundTasks
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
+    from flowplane_engine.node.cells.remote_jobs import RemoteJobs
+    from flowplane_engine.node.cells.reports import JobOffer
     from flowplane_engine.node.partitions.replica import Replica
     from flowplane_engine.node.partitions.waiters import HandedJob, JobRequest
 
@@ -39,13 +42,15 @@ class ReadyJobs:
         served_at_leaders: what `list_served` returns on each partition's leader.
     """
 
-    def __init__(self, replicas: Mapping[int, Replica]) -> None:
+    def __init__(self, replicas: Mapping[int, Replica], remote: RemoteJobs) -> None:
+        self.remote = remote
+        remote.on_offer = self._notice_offer
         self.waiters = Waiters(self._offer)
         self.served_at_leaders: Mapping[int, Collection[int]] = {}
         self._replicas = replicas
         self._asked: Counter[tuple[str, int]] = Counter()
         # A replica lags, so it may show jobs that are taken. Without a pause, workers would ask in a tight loop.
-        self._empty: dict[int, set[str]] = {partition: set() for partition in replicas}
+        self._empty: defaultdict[int, set[str]] = defaultdict(set)
         # For each job type that has ready jobs, the partition that was asked last.
         self._last_asked: dict[str, int] = {}
         self._polled_at: dict[int, float] = {}
@@ -60,7 +65,7 @@ class ReadyJobs:
         """Wait for jobs of any partition. Of several requests, which must differ in their types, only one is served."""
         for request in requests:
             if len(self._polled_at) < _MAX_SERVED_TYPES:
-                self._polled_at[_digest(request.type)] = time.monotonic()
+                self._polled_at[digest_job_type(request.type)] = time.monotonic()
         if self._has_ended:
             return []
         return await self.waiters.poll(*map(Waiter, requests))
@@ -75,7 +80,7 @@ class ReadyJobs:
         recently = time.monotonic() - _RECENT_SECONDS
         self._polled_at = {digest: at for digest, at in self._polled_at.items() if at > recently}
         waiting = [
-            _digest(job_type)
+            digest_job_type(job_type)
             for job_type, waiters in self.waiters.by_type.items()
             if any(waiter.pace is None or waiter.pace.limit(1, 0) for waiter in waiters)
         ]
@@ -84,10 +89,17 @@ class ReadyJobs:
     def rotate(self, job_type: str) -> list[int]:
         """Return all partitions, by priority and then beginning after the one asked last, so that none starves."""
         last = self._last_asked.pop(job_type, 0)
-        order = sorted(self._replicas, key=lambda partition: partition <= last)
-        if ready := [partition for partition in order if job_type in self._replicas[partition].state.ready_jobs]:
+        offers = self.remote.list_offers(job_type)
+        priorities = {partition: offer.priority for partition, offer in offers.items()}
+        for replica in self._replicas.values():
+            if job_type in replica.state.ready_jobs:
+                priorities[replica.id] = replica.state.find_top_priority(job_type)
+        order = sorted({*self._replicas, *offers}, key=lambda partition: (partition <= last, partition))
+        if ready := [partition for partition in order if partition in priorities]:
             self._last_asked[job_type] = ready[0]
-        return sorted(order, key=lambda partition: -self._replicas[partition].state.find_top_priority(job_type))
+        order.sort(key=lambda partition: -priorities.get(partition, 0))
+        # An offer may still be on its way.
+        return order + [partition for partition in self.remote.list_partitions() if partition not in offers]
 
     def end_waits(self) -> None:
         """End all waits, now and from now on."""
@@ -109,47 +121,75 @@ class ReadyJobs:
             for job_type in job_types:
                 self._offer(job_type)
 
+    def _notice_offer(self, partition: int, job_type: str) -> None:
+        self._empty[partition].discard(job_type)
+        if job_type in self.waiters.by_type:
+            self._offer(job_type)
+
     def _offer(self, job_type: str) -> None:
         ready = [replica for replica in self._replicas.values() if job_type in replica.state.ready_jobs]
-        if not ready:
+        offers = self.remote.list_offers(job_type)
+        if not ready and not offers:
             self._last_asked.pop(job_type, None)
             return
         self._offer_again_soon()
-        if ready[0].state.limited_jobs:
+        if ready and ready[0].state.limited_jobs:
             ready = [replica for replica in ready if _count_available(job_type, replica)]
         own = [replica for replica in ready if replica.partition.accepts_commands]
         for replica in own:
             replica.partition.request_commit()
+        if ready and offers:
+            # Another cell's surplus costs more than this cell's own jobs, so it must be more urgent.
+            top = max(replica.state.find_top_priority(job_type) for replica in ready)
+            offers = {number: offer for number, offer in offers.items() if not offer.is_surplus or offer.priority > top}
         for waiter in list(self.waiters.by_type.get(job_type, ())):
             others = [replica for replica in ready if replica not in own and self._count_free(job_type, replica) > 0]
-            if not others and len(own) <= 1:
+            if offers:
+                offers = {number: it for number, it in offers.items() if self._count_offered(job_type, number, it) > 0}
+            if not others and not offers and len(own) <= 1:
                 return
             if not waiter.is_promised:
-                self._serve(waiter, own + others)
+                self._serve(waiter, own + others, offers)
 
-    def _serve(self, waiter: Waiter, replicas: list[Replica]) -> None:
+    def _serve(self, waiter: Waiter, replicas: list[Replica], offers: Mapping[int, JobOffer]) -> None:
         job_type = waiter.request.type
         last = self._last_asked.get(job_type, 0)
-        for replica in sorted(replicas, key=lambda it: (-it.state.find_top_priority(job_type), it.id <= last, it.id)):
-            free_slots = waiter.count_free_slots(replica.partition.jobs.find_waited_seconds(job_type))
+        priorities = {replica.id: replica.state.find_top_priority(job_type) for replica in replicas}
+        for partition, offer in offers.items():
+            priorities[partition] = offer.priority
+        for partition in sorted(priorities, key=lambda it: (-priorities[it], it <= last, it)):
+            replica = self._replicas.get(partition)
+            if replica is None:
+                free_slots = waiter.count_free_slots(self.remote.find_waited_seconds(job_type, partition))
+            else:
+                free_slots = waiter.count_free_slots(replica.partition.jobs.find_waited_seconds(job_type))
             if free_slots <= 0:
                 continue
-            self._last_asked[job_type] = replica.id
-            if replica.partition.accepts_commands:
+            self._last_asked[job_type] = partition
+            if replica is None:
+                count = min(free_slots, self._count_offered(job_type, partition, offers[partition]))
+            elif replica.partition.accepts_commands:
                 waiter.promised = replica.partition.jobs
                 return
-            count = min(free_slots, self._count_free(job_type, replica))
-            self._asked[job_type, replica.id] += count
+            else:
+                count = min(free_slots, self._count_free(job_type, replica))
+            self._asked[job_type, partition] += count
             waiter.pending_jobs += count
             self.waiters.note_served(waiter)
-            self._background.start(self._fetch(waiter, replica.id, count))
+            self._background.start(self._fetch(waiter, partition, count))
             return
+
+    def _count_offered(self, job_type: str, partition: int, offer: JobOffer) -> int:
+        """Count the jobs that this node may ask another cell for."""
+        if job_type in self._empty[partition]:
+            return 0
+        return offer.count - self._asked[job_type, partition]
 
     def _count_free(self, job_type: str, replica: Replica) -> int:
         """Count the jobs that this node may ask another one for."""
         if job_type in self._empty[replica.id]:
             return 0
-        is_served = _digest(job_type) in self.served_at_leaders.get(replica.id, ())
+        is_served = digest_job_type(job_type) in self.served_at_leaders.get(replica.id, ())
         if is_served and replica.partition.jobs.find_waited_seconds(job_type) < _HEAD_START_SECONDS:
             return 0
         return _count_available(job_type, replica) - self._asked[job_type, replica.id]
@@ -169,8 +209,9 @@ class ReadyJobs:
         waiter.pending_jobs -= count
         if jobs:
             if not waiter.is_closed:
+                is_tracked = waiter.is_stream and partition not in self._replicas
                 for job in jobs:
-                    waiter.expect(job)
+                    waiter.expect(job, self.remote.track(job.key, job.deadline) if is_tracked else None)
             waiter.deliver(jobs)
         else:
             self._empty[partition].add(request.type)
@@ -197,5 +238,6 @@ def _count_available(job_type: str, replica: Replica) -> int:
     return replica.state.ready_jobs[job_type].total
 
 
-def _digest(job_type: str) -> int:
+def digest_job_type(job_type: str) -> int:
+    """Return the number by which `ReadyJobs.list_served` names a job type."""
     return crc32(job_type.encode())

@@ -1,7 +1,8 @@
 """Carries requests between partitions.
 
-Every node follows every partition's log, so nothing is sent over the network: a leader reads its requests from this
+Every node follows all logs of its cell, so nothing is sent within a cell: a leader reads its requests from this
 node's replicas of the other partitions, and learns there which of its own have arrived (`core.tables.outbox`).
+`node.exchange` carries the requests between cells.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from flowplane_engine.core.commands.recovery import repeat_requests
 from flowplane_engine.node.errors import CommandFailed, Overloaded
@@ -23,36 +24,66 @@ if TYPE_CHECKING:
 DELIVERY_SECONDS: Final = 2.0
 
 
+class SenderToCells(Protocol):
+    """See `node.exchange.sending`."""
+
+    async def wait_for_delivery(self, receiver: int, number: int, *, waits_for_link: bool) -> bool: ...
+    def count_pending(self) -> int: ...
+
+
+class ReceiverFromCells(Protocol):
+    """See `node.exchange.receiving`."""
+
+    async def wait_until_current(self) -> None: ...
+
+
 class Relay:
-    """Serves the partitions that this node leads."""
+    """Serves the partitions that this node leads.
+
+    Attributes:
+        senders, receivers: those of this node's partitions, if there are other cells.
+    """
 
     def __init__(self, replicas: Mapping[int, Replica]) -> None:
+        self.senders: Mapping[int, SenderToCells] = {}
+        self.receivers: Mapping[int, ReceiverFromCells] = {}
         self._replicas = replicas
         self._changed = asyncio.Event()
         for replica in replicas.values():
             replica.listeners.append(self._carry_around)
-            replica.partition.wait_for_delivery = partial(self.wait_for_delivery, replica.id, DELIVERY_SECONDS)
+            replica.partition.wait_for_delivery = partial(
+                self.wait_for_delivery, replica.id, DELIVERY_SECONDS, waits_for_link=False
+            )
 
-    async def wait_for_delivery(self, sender_id: int, seconds: float) -> bool:
-        """Wait until the requests that a partition has on disk now have taken effect. Return whether they have."""
+    async def wait_for_delivery(self, sender_id: int, seconds: float, *, waits_for_link: bool = True) -> bool:
+        """Wait until the requests that a partition has on disk now have taken effect. Return whether they have.
+
+        Without `waits_for_link`, a cell that is down delays nobody.
+        """
         sent = self._replicas[sender_id].sent
+        is_delivered = True
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 for receiver_id, number in sent.items():
-                    while self._replicas[receiver_id].received.get(sender_id, 0) < number:
-                        if self._replicas[receiver_id].freeze.sealed_for:
+                    receiver = self._replicas.get(receiver_id)
+                    if receiver is None:
+                        wait = self.senders[sender_id].wait_for_delivery
+                        is_delivered &= await wait(receiver_id, number, waits_for_link=waits_for_link)
+                        continue
+                    while receiver.received.get(sender_id, 0) < number:
+                        if receiver.freeze.sealed_for:
                             return False
                         await self._changed.wait()
-                return True
+                return is_delivered
         return False
 
     def count_pending(self) -> int:
         """Count the requests that have not taken effect yet."""
-        return sum(
-            max(number - self._replicas[receiver_id].received.get(sender.id, 0), 0)
-            for sender in self._replicas.values()
-            for receiver_id, number in sender.sent.items()
-        )
+        count = sum(sender.count_pending() for sender in self.senders.values())
+        for sender in self._replicas.values():
+            for receiver in self._replicas.values():
+                count += max(sender.sent.get(receiver.id, 0) - receiver.received.get(sender.id, 0), 0)
+        return count
 
     def _carry_around(self, changed: Replica) -> None:
         for other in self._replicas.values():

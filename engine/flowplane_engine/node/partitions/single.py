@@ -37,7 +37,7 @@ class SingleNode(Node):
         replicas = {partition: Replica(log, folder, clock, capacity) for partition, log in self._logs.logs.items()}
         super().__init__(folder, replicas, clock, capacity)
         self._problem: Problem | None = None
-        self.growth.aim_for(len(replicas))
+        self.growth.aim_for(max(replicas))
 
     @property
     def is_ready(self) -> bool:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.core.state.state import State
+    from flowplane_engine.node.cells.remote_jobs import RemoteActivation
 
 _MIN_ALLOWANCE: Final = 4
 # The delay for each second of work that a stream holds. So a lone worker's jobs are delayed by a small share of their
@@ -34,12 +35,12 @@ class StreamPace:
     """How fast one stream's worker is.
 
     Attributes:
-        unfinished: the deadlines of its jobs, by their keys.
+        unfinished: the deadlines of its jobs, by their keys. A job of another cell has its activation instead.
     """
 
     def __init__(self, find_state: Callable[[int], State]) -> None:
         """`find_state` returns this node's state of a key's partition."""
-        self.unfinished: dict[int, int] = {}
+        self.unfinished: dict[int, int | RemoteActivation] = {}
         self._find_state = find_state
         self._finished = 0.0
         self._counted_at = 0.0
@@ -68,9 +69,14 @@ class StreamPace:
         counted = list(self.unfinished.items())[-_MAX_COUNTED:]
         self.unfinished = {}
         finished = 0
-        for key, deadline in counted:
+        for key, held in counted:
+            if not isinstance(held, int):
+                finished += held.is_answered
+                if held.is_open:
+                    self.unfinished[key] = held
+                continue
             state = self._find_state(key)
-            if deadline > state.now:
+            if held > state.now:
                 # A follower may not show the activation yet.
                 job = state.waits.get(key)
                 if isinstance(job, Job):
@@ -78,7 +84,7 @@ class StreamPace:
                 else:
                     is_open = state.pages.has(key)
                 if is_open:
-                    self.unfinished[key] = deadline
+                    self.unfinished[key] = held
                 else:
                     finished += 1
         return finished

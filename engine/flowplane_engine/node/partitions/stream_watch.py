@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from flowplane_engine.core.state.state import State
+    from flowplane_engine.node.cells.remote_jobs import RemoteActivation
 
 _MAX_WATCHED: Final = 64
 _MARGIN_MS: Final = 50
@@ -34,6 +35,7 @@ class _SentJob:
 
     key: int
     deadline: int
+    remote: RemoteActivation | None
     row: Job | None = None
 
 
@@ -43,6 +45,7 @@ class StreamWatch:
     Attributes:
         slots: how many jobs the stream may get at a time. While its worker answers no job, that is 0, or 1 for a trial.
         on_free_slots: called when the stream may get jobs again.
+        has_remote_jobs: tells whether other cells offer jobs of its type.
     """
 
     def __init__(
@@ -51,6 +54,7 @@ class StreamWatch:
         self.slots = slots
         self._max_slots = slots
         self.on_free_slots: Callable[[], None] = lambda: None
+        self.has_remote_jobs: Callable[[], bool] = lambda: False
         self._type = job_type
         self._list_states = list_states
         self._read_ms = read_ms
@@ -61,14 +65,14 @@ class StreamWatch:
         self._marked_at = 0
         self._marked: list[int] = []
 
-    def note_sent(self, key: int, deadline: int) -> None:
+    def note_sent(self, key: int, deadline: int, remote: RemoteActivation | None = None) -> None:
         """Note a job that the stream gets."""
         if self._pause_ms:
             self.slots = 0
             self._pause_ms = min(2 * self._pause_ms, _MAX_PAUSE_MS)
         # With less time, the check would come before any worker could answer.
         if self._timer is not None or deadline - self._read_ms() >= 2 * _MARGIN_MS:
-            self._sent.append(_SentJob(key, deadline))
+            self._sent.append(_SentJob(key, deadline, remote))
             # Workers begin with the oldest jobs, but may hang at some of them.
             del self._sent[_MAX_WATCHED // 2 : -_MAX_WATCHED // 2]
             if self._timer is None:
@@ -97,7 +101,8 @@ class StreamWatch:
                 queues = [
                     state.ready_jobs[self._type] for state in self._list_states() if self._type in state.ready_jobs
                 ]
-                self.slots = int(any(jobs.paged or not jobs.keys().isdisjoint(self._marked) for jobs in queues))
+                is_left = any(jobs.paged or not jobs.keys().isdisjoint(self._marked) for jobs in queues)
+                self.slots = int(is_left or (self._marked_at > 0 and self.has_remote_jobs()))
                 self._marked = [next(reversed(jobs)) for jobs in queues if jobs]
                 self._marked_at = now
             self._check_in(_SILENT_CHECK_MS)
@@ -105,6 +110,8 @@ class StreamWatch:
             self.on_free_slots()
 
     def _is_answered(self, sent: _SentJob) -> bool:
+        if sent.remote is not None:
+            return sent.remote.is_answered
         job = self._find(sent.key)
         if job is None:
             if any(state.pages.has(sent.key) for state in self._list_states()):

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.tables.instances import Job
+    from flowplane_engine.node.cells.remote_jobs import RemoteActivation
     from flowplane_engine.node.partitions.stream_pace import StreamPace
     from flowplane_engine.node.partitions.stream_watch import StreamWatch
 
@@ -114,14 +115,14 @@ class Waiter:
         """Return whether the response can take a job. Each job of a stream is a response of its own."""
         return self.is_stream or self.pending_bytes + size <= MAX_RESPONSE_BYTES
 
-    def expect(self, job: HandedJob) -> None:
-        """Count a job that will be delivered."""
+    def expect(self, job: HandedJob, remote: RemoteActivation | None = None) -> None:
+        """Count a job that will be delivered. `remote` tells a stream what becomes of a job of another cell."""
         self.pending_jobs += 1
         self.pending_bytes += job.size
         if self.watch is not None:
-            self.watch.note_sent(job.key, job.deadline)
+            self.watch.note_sent(job.key, job.deadline, remote)
         if self.pace is not None:
-            self.pace.unfinished[job.key] = job.deadline
+            self.pace.unfinished[job.key] = remote or job.deadline
 
     def forget(self, job: HandedJob) -> None:
         """Stop counting a job."""

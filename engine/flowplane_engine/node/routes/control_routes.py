@@ -12,7 +12,7 @@ import msgspec
 from msgspec import UNSET
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
-from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.gateway.calls.controls import MAX_SAMPLES
 from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, NewLimits, ProcessPause, Removal, Removed
 from flowplane_engine.node.rest.problems import describe_error
@@ -128,7 +128,7 @@ async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     resources = request.resources
     if not node.is_ready:
         raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
-    limits = _describe_limits(node, msgspec.structs.asdict(node.replicas[FIRST_PARTITION].state.controls))
+    limits = _describe_limits(node, msgspec.structs.asdict(node.first_replica.state.controls))
     return {**limits, "shortages": list(resources.list_shortages()), "use": resources.measure()}
 
 
@@ -156,7 +156,7 @@ def _describe_limits(node: Node, chosen: dict[str, int]) -> schemas.Limits:
         "message_megabytes": chosen["message_megabytes"] or None,
         "document_megabytes": chosen["document_megabytes"] or None,
         "document_count": chosen["document_count"] or None,
-        "defaults": node.replicas[FIRST_PARTITION].partition.memory_limits.default_limits._asdict(),
+        "defaults": node.first_replica.partition.memory_limits.default_limits._asdict(),
     }
 
 

@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, cast
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
@@ -159,7 +158,7 @@ async def _preview(
     node = request.node
     previewer = Previewer(files, choice)
     loop = asyncio.get_running_loop()
-    forms = [form.content for form in node.replicas[FIRST_PARTITION].state.resources.forms.values()]
+    forms = [form.content for form in node.first_replica.state.resources.forms.values()]
     await loop.run_in_executor(_READER, previewer.read, forms)
     for name, content in files.items():
         if uses_connectors(content) and not request.runs_connectors():

@@ -72,13 +72,13 @@ class ViewRoutes:
     async def _list_nodes(self, _body: bytes) -> HttpResponse:
         """Each node answers this itself, because it matters most while no view does."""
         topology = self._topology
-        partitions = topology.layout.partition_ids
+        partitions = topology.layout.all_partition_ids
         nodes = [
             {
                 "id": member.node_id,
-                "leads": [partition for partition in partitions if topology.find_leader(partition) == member.node_id],
+                "leads": [number for number in partitions if topology.find_any_leader(number) == member.node_id],
             }
-            for member in topology.members
+            for member in topology.all_members
         ]
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import uvloop
 from msgspec.structs import replace
 
+from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
 from flowplane_engine.node.backup.restoring import restore_erasures
@@ -72,6 +73,7 @@ def _save_what_is_left(folder: DataFolder, partition: int, settings: Settings, d
         # Without any record, the keys may have been given out at any time since this folder was created.
         known_until = state.now or int((folder.path / "node.lock").stat().st_mtime * 1000)
         state.last_key += count_keys_since(known_until) + count_lost_keys(0)
+        mark_salvaged_outboxes(state.outboxes, folder.layout.partition_ids)
         # The gap in the history ends at the snapshot's time, and must cover all that may be lost.
         state.now = max(state.now, decision.at)
         replay.skip_to(replay.position + SKIPPED_POSITIONS)

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.view_host.event_intake import SEND_AGAIN, EventIntake
 from flowplane_engine.node.view_host.view_child import RESPONSE_SECONDS
@@ -70,7 +69,7 @@ class ViewHost:
             losses = msgspec.to_builtins(child.stored.losses)
         return {
             "view": self._keeper.state,
-            "view_node": active,
+            "view_node": None if active is None else self._node.layout.first_node + active,
             "unviewed_records": child.unviewed_records if child.is_running else 0,
             "attention": attention,
             "history_losses": losses,
@@ -108,7 +107,7 @@ class ViewHost:
 
     async def ask_webhook(self, request: InboundRequest) -> InboundResponse:
         """Return the answer for a webhook's caller, who must not start the view of an unused cluster."""
-        first = self._node.replicas[FIRST_PARTITION]
+        first = self._node.first_replica
         try:
             if not first.state.processes:
                 await asyncio.wait_for(first.log.wait_for_acknowledged(), RESPONSE_SECONDS)

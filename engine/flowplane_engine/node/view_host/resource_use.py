@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
-from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.state.listings import list_roots
 from flowplane_engine.core.tables.process_versions import MODEL_FACTOR
 from flowplane_engine.core.waits.message_quota import SHARE_FOR_ANY_NAME
@@ -59,7 +58,7 @@ class ResourceMeter:
         for member in self._node.members:
             if member.shortage:
                 shortages.setdefault(member.shortage, []).append(member.node_id)
-        first = self._node.replicas[FIRST_PARTITION]
+        first = self._node.first_replica
         limits = first.partition.memory_limits.find_limits(first.state.controls)
         stored = first.state.attachments
         if (

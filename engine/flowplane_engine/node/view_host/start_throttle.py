@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
 
 _CHECK_SECONDS: Final = 0.1
+_LAG_FACT: Final = "view lag"
 # The time between two starts grows tenfold with each further tenth of lag, until it matches any view's speed.
 _MIN_INTERVAL_SECONDS: Final = 0.0002
 _TENFOLD_LAG: Final = 0.1
@@ -41,6 +42,12 @@ def find_deciding_lag(node: Node) -> float:
     return min(deciding_lags or lags.values(), default=0.0)
 
 
+def _find_remote_lag(node: Node) -> float:
+    """Return the worst lag of another cell. A message or an idempotency key may start an instance in any cell."""
+    lags = (float(report.facts.get(_LAG_FACT, 0)) for report in node.cells.reports.values() if report.leads)
+    return max(lags, default=0.0)
+
+
 class StartThrottle:
     """Spaces out the starts of this node's clients. A fixed delay would not limit clients that call concurrently."""
 
@@ -50,6 +57,7 @@ class StartThrottle:
         self._next_check_at = 0.0
         self._next_start_at = 0.0
         self._waiting = 0
+        node.cells.share(_LAG_FACT, lambda: b"%.2f" % find_deciding_lag(node))
 
     def wrap(self, handlers: Handlers) -> Handlers:
         """Return handlers whose starts wait for their turn, or raise `Overloaded` if that is too far away."""
@@ -72,13 +80,13 @@ class StartThrottle:
             subscriptions = state.signal_subscriptions.get(request.signalName, {}).values()
             if any(subscription.owner.key in state.processes for subscription in subscriptions):
                 return True
-        return False
+        return request.signalName in self._node.first_replica.partition.memory_limits.remote.signal_starts
 
     def _call(
         self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any
     ) -> Awaitable[Any]:
         if (now := time.monotonic()) >= self._next_check_at:
-            self._lag = find_deciding_lag(self._node)
+            self._lag = max(find_deciding_lag(self._node), _find_remote_lag(self._node))
             self._next_check_at = now + _CHECK_SECONDS
         if self._lag > HARMLESS_LAG and starts(request):
             return self._call_later(handler, request)

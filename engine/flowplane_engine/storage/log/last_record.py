@@ -40,9 +40,9 @@ class LastRecord:
             self._entries[self._offset : self._offset + _ENTRY.size] = _ENTRY.pack(position, checksum)
 
 
-def open_last_records(path: Path, partitions: int) -> dict[int, LastRecord]:
+def open_last_records(path: Path, partitions: range) -> dict[int, LastRecord]:
     """Return each partition's entry in a file, which is created if it is missing."""
-    size = partitions * _ENTRY.size
+    size = len(partitions) * _ENTRY.size
     file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
     try:
         # Write real bytes: filling a sparse file through mmap would crash the process on a full disk.
@@ -50,4 +50,4 @@ def open_last_records(path: Path, partitions: int) -> dict[int, LastRecord]:
         entries = mmap.mmap(file, size)
     finally:
         os.close(file)
-    return {index + 1: LastRecord(entries, index * _ENTRY.size) for index in range(partitions)}
+    return {partition: LastRecord(entries, index * _ENTRY.size) for index, partition in enumerate(partitions)}

@@ -71,7 +71,7 @@ def test_nodes_keep_what_the_log_has_lost_and_an_operator_brings_it_back(tmp_pat
 
 
 def make_log(path):
-    last_record = open_last_records(path, 1)[1]
+    last_record = open_last_records(path, range(1, 2))[1]
     return ReplicatedLog(None, 1, last_record, 3), last_record
 
 

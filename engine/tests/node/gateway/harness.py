@@ -9,8 +9,8 @@ from contextlib import ExitStack, contextmanager
 import grpc
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.tables.instances import Incident
+from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.gateway import methods, partition_handlers
-from flowplane_engine.node.partitions.node import Member
 from flowplane_engine.node.partitions.partition import Partition
 from flowplane_engine.node.rest import RestService
 from flowplane_engine.node.server import RpcServer
@@ -142,14 +142,14 @@ class Harness:
     layout = Layout()
 
     @property
-    def members(self):
+    def all_members(self):
         return [Member(0, "127.0.0.1", self._server.port)]
 
     @property
     def is_ready(self):
         return self.partition.is_leading
 
-    def find_leader(self, _):
+    def find_any_leader(self, _):
         return 0 if self.partition.is_leading else None
 
     # Common calls -----------------------------------------------------------------------------------------------------

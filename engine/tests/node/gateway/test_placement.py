@@ -3,22 +3,26 @@
 from types import SimpleNamespace
 
 import pytest
+from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.gateway import placement
 from flowplane_engine.node.gateway.placement import FEW_STARTS, SURPLUS, Placement
-from flowplane_engine.node.partitions.node import Member
 
 
 @pytest.fixture
 def choose(monkeypatch):
-    def choose(starts=100, leaders=(0, 1, 2), sizes=(0, 0, 0), loads=(0.5, 0.5, 0.5)):
+    def choose(starts=100, leaders=(0, 1, 2), sizes=(0, 0, 0), loads=(0.5, 0.5, 0.5), remote=(), short=()):
         """Return the partitions that node 0 chooses in each of six seconds of steady load."""
         states = {it: SimpleNamespace(count_elements=lambda size=size: size) for it, size in enumerate(sizes, 1)}
+        members = [Member(it, "", 0, load=load, shortage="memory_low" * (it in short)) for it, load in enumerate(loads)]
+        reports = {it: SimpleNamespace(elements=sizes[it - 1]) for it in remote}
         node = SimpleNamespace(
-            layout=SimpleNamespace(node_id=0),
-            replicas={it: SimpleNamespace(state=state) for it, state in states.items()},
+            layout=SimpleNamespace(node_id=0, first_node=0, partitions=3),
+            replicas={it: SimpleNamespace(state=state) for it, state in states.items() if it not in remote},
+            cells=SimpleNamespace(reports=reports, partitions=reports),
             growth=SimpleNamespace(count_open=lambda: len(states)),
-            members=[Member(it, "", 0, load=load) for it, load in enumerate(loads)],
-            find_leader=lambda partition: leaders[partition - 1],
+            members=members,
+            all_members=members,
+            find_any_leader=lambda partition: leaders[partition - 1],
         )
         chooser, chosen = Placement(node), []
         for second in range(7):
@@ -44,3 +48,19 @@ def choose(monkeypatch):
 )
 def test_many_starts_stay_on_their_node_unless_it_is_far_ahead(choose, situation, expected):
     assert choose(**situation) == expected
+
+
+@pytest.mark.parametrize(
+    ("situation", "expected"),
+    [
+        ({"starts": FEW_STARTS}, {(1, 2, 3)}),
+        ({"loads": (1, 0.1, 0.1)}, {(1,)}),
+        ({"sizes": (SURPLUS + 1, 0, SURPLUS + 1)}, {(2,)}),
+        ({"short": (0, 1)}, {(3,)}),
+        ({"short": (0, 1, 2)}, {(1,)}),
+        ({"leaders": (None, 1, None)}, {(2,)}),
+    ],
+    ids=["few", "busy beside idle cells", "holds far more", "short of memory", "all short", "no leader"],
+)
+def test_many_starts_leave_their_cell_only_if_it_cannot_hold_them(choose, situation, expected):
+    assert choose(remote=(2, 3), **situation) == expected

@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING, Protocol
 
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway, health
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.storage.layout import FIRST_CELL
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
-    from flowplane_engine.node.partitions.node import Member
+    from flowplane_engine.node.cells.reports import Member
     from flowplane_engine.storage.layout import Layout
 
 # Tools enable their features by this. Each node's `version` is the engine's release.
@@ -27,10 +28,10 @@ class Topology(Protocol):
     @property
     def layout(self) -> Layout: ...
     @property
-    def members(self) -> list[Member]: ...
+    def all_members(self) -> list[Member]: ...
     @property
     def is_ready(self) -> bool: ...
-    def find_leader(self, partition: int) -> int | None: ...
+    def find_any_leader(self, partition: int) -> int | None: ...
 
 
 class ClusterCalls:
@@ -41,13 +42,16 @@ class ClusterCalls:
         self._health_watchers = 0
 
     async def describe_topology(self, _: gateway.TopologyRequest) -> gateway.TopologyResponse:
-        """Describe the running nodes. Each of them follows the partitions that it does not lead."""
+        """Describe the running nodes. Each of them follows the partitions of its cell that it does not lead."""
         layout = self._topology.layout
-        members = self._topology.members
-        leaders = {partition: self._topology.find_leader(partition) for partition in layout.partition_ids}
+        nodes = []
+        for member in self._topology.all_members:
+            partitions = layout.list_partitions(FIRST_CELL + member.node_id // layout.replicas)
+            leaders = {partition: self._topology.find_any_leader(partition) for partition in partitions}
+            nodes.append(_describe(member, leaders))
         return gateway.TopologyResponse(
-            brokers=[_describe(member, leaders) for member in members],
-            clusterSize=max(len(members), layout.replicas),
+            brokers=nodes,
+            clusterSize=max(len(nodes), layout.replicas * layout.cells),
             partitionsCount=layout.partitions,
             replicationFactor=layout.replicas,
             gatewayVersion=PROTOCOL_VERSION,

@@ -85,7 +85,8 @@ class EventCalls:
         partition = self._partition
         deadline = time.monotonic() + _SIGNAL_SECONDS
         while time.monotonic() < deadline:
-            if not any(state.signals for state in (partition.engine.state, *partition.memory_limits.list_others())):
+            states = partition.engine.state, *partition.memory_limits.list_others()
+            if not any(state.signals for state in states) and not partition.memory_limits.remote.has_signals:
                 break
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)

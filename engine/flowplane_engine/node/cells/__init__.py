@@ -1,0 +1,1 @@
+"""The links between the nodes of different cells, and what these nodes report to each other (ADR 44)."""

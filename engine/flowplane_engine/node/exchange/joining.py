@@ -1,0 +1,45 @@
+"""Makes a node a member of a cluster with several cells."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.node.cells.links import keep_links
+from flowplane_engine.node.cluster.identity import make_link_identity
+from flowplane_engine.node.exchange.job_offers import JobOffers
+from flowplane_engine.node.exchange.receiving import ShipmentReceiver
+from flowplane_engine.node.exchange.reporting import CellReporter
+from flowplane_engine.node.exchange.sending import OutboxSender
+from flowplane_engine.node.exchange.shipments import SHIPMENT_TOPIC, decode_shipment, encode
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.settings import CellSettings
+    from flowplane_engine.storage.versions import Origin
+
+
+class CellExchange:
+    """Connects a node's partitions with those of the other cells."""
+
+    def __init__(self, node: Node, settings: CellSettings, origin: Origin) -> None:
+        self._node = node
+        self._links = settings.links
+        self._identity_file = make_link_identity(settings.secret, node.layout, origin)
+        self._receivers = {replica.id: ShipmentReceiver(node, replica) for replica in node.replicas.values()}
+        # The reporter listens before the others, so that a new leader is known before its shipments and offers.
+        CellReporter(node, self._receivers)
+        JobOffers(node)
+        assert node.relay is not None
+        node.relay.senders = {replica.id: OutboxSender(node, replica) for replica in node.replicas.values()}
+        node.relay.receivers = self._receivers
+        node.cells.serve(SHIPMENT_TOPIC, self._receive)
+
+    async def run(self) -> None:
+        """Keep the links until this is cancelled. Raises `CannotRun`."""
+        layout = self._node.layout
+        own = self._links[layout.first_node + layout.node_id]
+        await keep_links(self._node.cells, own.for_listening, self._links[: layout.first_node], self._identity_file)
+
+    async def _receive(self, content: bytes) -> bytes:
+        shipment = decode_shipment(content)
+        return encode(await self._receivers[shipment.receiver].receive(shipment))
