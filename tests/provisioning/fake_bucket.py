@@ -51,9 +51,8 @@ class FakeBucket:
     def cluster_ids(self) -> set[UUID]:
         return {UUID(name) for name in self.folders("")}
 
-    def find_tag(self, key: str) -> str:
-        self._request()
-        return str(hash(self.objects[key])) if key in self.objects else ""
+    def find_tag(self, prefix: str) -> str:
+        return " ".join(str(hash(self.objects[key])) for key in self.keys(prefix))
 
     def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         self._request()

@@ -77,6 +77,8 @@ _TRANSFER_FAILURES = {
         "current data."
     ),
     "disk_full": "The engine's disk has no space for the backup. Try again when an operator has freed some.",
+    "cell_unavailable": "A cell of the cluster is not available, and a backup needs all cells. Try again later.",
+    "other_cells": "This backup has more cells than the cluster, or other partitions in them. Choose another one.",
     "timed_out": "The backup was not copied within 15 minutes. Try again when an operator has checked the store.",
 }
 _TRANSFER_FAULTS = {"backup_missing": RestoreFault.BACKUP_UNUSABLE, "backup_damaged": RestoreFault.BACKUP_UNUSABLE}
@@ -85,6 +87,7 @@ _ARCHIVE_FAILURES = {
     "store_busy": "The backup store throttles requests, or times them out.",
     "store_refused": "The backup store denies the engine access.",
     "disk_full": "The engine's disk is full.",
+    "cell_unavailable": "A cell of the cluster is not available, and a restore point needs all cells.",
     "timed_out": "The backup store is too slow.",
 }
 _OTHER_ARCHIVE_FAILURE = with_note("The cause is unknown.", "The engine's log names the cause.")

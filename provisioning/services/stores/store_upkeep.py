@@ -17,8 +17,14 @@ from django.db.models.functions import Now
 from common.errors import Permanent
 from provisioning import executor
 from provisioning.backends.engine.stores.cleanup import MAX_EXPIRED, StoreFolder
-from provisioning.backends.engine.stores.copying import ERASURES, MANIFEST, CopyUnfinished, FolderCopy, read_manifest
-from provisioning.backends.engine.stores.manifests import MAX_NUMBER, parse_point, parse_segment
+from provisioning.backends.engine.stores.copying import MANIFEST, CopyUnfinished, FolderCopy, read_manifest
+from provisioning.backends.engine.stores.manifests import (
+    ERASURES_KEY,
+    chain_of_folder,
+    count_needed_segments,
+    parse_point,
+    parse_segment,
+)
 from provisioning.backends.engine.stores.store import BackupStore, StoreClient, require_store
 from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.releases import is_managed
@@ -219,11 +225,12 @@ def _require_copied(row: Cluster, surplus: StoreClient, home: StoreClient, cut: 
             copy.copy_backup(number)
             orphans.request_cleanup(row.pk)
     sizes, present = (dict(bucket.sizes(f"{row.pk}/")) for bucket in (surplus, home))
-    needed, erasures = _select_needed(row, surplus, sorted(sizes), numbers, cut), f"{row.pk}/{ERASURES}"
+    needed = _select_needed(row, surplus, sorted(sizes), numbers, cut)
+    erasures = filter(ERASURES_KEY.fullmatch, sizes)
     if any(present.get(key, -1) < sizes[key] for key in needed):
         raise Permanent("The region’s store lacks backups or restore points that this one has, so they stay.")
     # An abandoned engine's erasures may be from after the cut.
-    if needed and not cut and sizes.get(erasures) and not present.get(erasures):
+    if needed and not cut and any(sizes[key] and not present.get(key) for key in erasures):
         raise Permanent("The region’s store lacks the erasures that this one has, so they stay.")
 
 
@@ -234,11 +241,13 @@ def _select_needed(
     rules, folders = store_cleanup.load_input(row).rules, tuple(f"{row.pk}/1/{number}/" for number in numbers)
     backups = [key for key in keys if key.startswith(folders)]
     points = [it for it in map(parse_point, keys) if it and rules.keeps_point(it) and it.taken_at <= (cut or rules.now)]
-    counts: dict[str, int] = {}
-    for chain, newest in {it.chain: it.key for it in points}.items():
-        counts[chain] = manifest.segments if (manifest := read_manifest(bucket, newest)) else MAX_NUMBER
-    for key in backups:
-        if key.endswith(MANIFEST) and (manifest := read_manifest(bucket, key)):
-            counts[manifest.chain] = max(manifest.segments, counts.get(manifest.chain, 0))
-    segments = [key for key in keys if (found := parse_segment(key)) and found[1] < counts.get(found[0], 0)]
+    newest = {chain: read_manifest(bucket, key) for chain, key in {it.chain: it.key for it in points}.items()}
+    of_backups = [read_manifest(bucket, key) for key in backups if key.endswith(MANIFEST)]
+    counts = count_needed_segments(filter(None, [*newest.values(), *of_backups]))
+    unreadable = {chain for chain, manifest in newest.items() if manifest is None}
+
+    def is_needed(folder: str, number: int) -> bool:
+        return number < counts.get(folder, 0) or chain_of_folder(folder) in unreadable
+
+    segments = [key for key in keys if (found := parse_segment(key)) and is_needed(*found)]
     return [*backups, *(it.key for it in points), *segments]

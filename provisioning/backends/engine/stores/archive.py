@@ -49,6 +49,7 @@ class RestorePoint:
     partitions: int
     counts: Counts | None = field(repr=False)
     source: Point = field(repr=False)
+    cells: int = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +92,7 @@ class LogArchive:
             if after <= at:
                 counted = [counts for counts in manifest.counts if counts.at <= at] or manifest.counts[:1]
                 counts = counted[-1] if counted else None
-                return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point)
+                return _describe_time(at, manifest, counts, point)
         previous = points.last_before(at) if at > not_before else None
         return NearestTimes(previous.taken_at if previous and previous.taken_at >= not_before else None, after)
 
@@ -103,7 +104,7 @@ class LogArchive:
         if list(manifest.ends) != ends:
             return None
         counts = manifest.counts[-1] if manifest.counts else None
-        return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point)
+        return _describe_time(at, manifest, counts, point)
 
     def find_last(self) -> RestorePoint | None:
         """Return the newest restore point that can be read, or None if there is none."""
@@ -112,7 +113,7 @@ class LogArchive:
         while point is not None:
             with suppress(DamagedManifest):
                 manifest = self._read(point)[1]
-                return RestorePoint(point.taken_at, manifest.release, manifest.partitions, None, point)
+                return _describe_time(point.taken_at, manifest, None, point)
             point = points.last_before(point.taken_at)
         return None
 
@@ -190,6 +191,10 @@ class _Points:
 def day_of(at: datetime) -> str:
     """Return the name of the folder for the restore points of a time."""
     return at.astimezone(UTC).date().isoformat()
+
+
+def _describe_time(at: datetime, manifest: Manifest, counts: Counts | None, point: Point) -> RestorePoint:
+    return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point, manifest.cells)
 
 
 def _whole_milliseconds(at: datetime) -> datetime:

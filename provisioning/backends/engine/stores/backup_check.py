@@ -19,7 +19,7 @@ class BackupCheck:
     def __init__(self, bucket: Bucket, cluster_id: UUID) -> None:
         self._bucket = bucket
         self._cluster_id = cluster_id
-        self._segments: dict[str, set[int]] = {}
+        self._segments: dict[str, set[tuple[str, int]]] = {}
 
     def is_complete(self, number: int) -> bool:
         """Return whether a backup has a readable manifest, and the objects that this names."""
@@ -33,10 +33,11 @@ class BackupCheck:
             # The first releases keep their files beside the manifest.
             return {f"{folder}snapshot", f"{folder}log"} <= set(self._bucket.keys(folder))
         stored = self._list_segments(manifest.chain)
-        return all(segment in stored for segment in range(manifest.segments))
+        needed = manifest.needed_segments.items()
+        return all((name, segment) in stored for name, count in needed for segment in range(count))
 
-    def _list_segments(self, chain: str) -> set[int]:
+    def _list_segments(self, chain: str) -> set[tuple[str, int]]:
         if chain not in self._segments:
             sizes = self._bucket.sizes(f"{self._cluster_id}/archive/{chain}/")
-            self._segments[chain] = {found[1] for key, size in sizes if size and (found := parse_segment(key))}
+            self._segments[chain] = {found for key, size in sizes if size and (found := parse_segment(key))}
         return self._segments[chain]

@@ -46,8 +46,8 @@ class Bucket(Protocol):
     def cluster_ids(self) -> set[UUID]:
         """Return the ids of the clusters that have anything in the store."""
 
-    def find_tag(self, key: str) -> str:
-        """Return a text that changes when an object does, or "" if there is no such object. One small request."""
+    def find_tag(self, prefix: str) -> str:
+        """Return a text that changes when any object under a prefix does, or "" if there is none. One small request."""
 
     def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         """Return at most `max_bytes` of an object from `offset` on, or None if there is no such object."""

@@ -20,6 +20,7 @@ from provisioning.backends.engine.stores.archive import day_of
 from provisioning.backends.engine.stores.bucket import PART_BYTES, Bucket
 from provisioning.backends.engine.stores.manifests import (
     EPOCH,
+    ERASURES_KEY,
     MAX_MANIFEST_BYTES,
     DamagedManifest,
     Manifest,
@@ -80,9 +81,13 @@ class FolderCopy:
         # The keys that were not copied, because the target may have the only intact object.
         self.conflicts: set[str] = set()
 
-    def copy_erasures(self) -> str:
-        """Copy the only object that an engine overwrites, unless it was cut short. Return the copy's digest, or ""."""
-        key = self._prefix + ERASURES
+    def copy_erasures(self) -> None:
+        """Copy the erasures of each cell, which are the only objects that an engine overwrites."""
+        for key in filter(ERASURES_KEY.fullmatch, self._source.keys(f"{self._prefix}erasures/")):
+            self._copy_erasures_at(key)
+
+    def _copy_erasures_at(self, key: str) -> str:
+        """Copy one cell's erasures, unless they were cut short. Return the copy's digest, or ""."""
         if (content := self._source.read(key, max_bytes=MAX_ERASURES_BYTES)) is None:
             return ""
         if content != (present := self._target.read(self._into + key, max_bytes=MAX_ERASURES_BYTES)):
@@ -98,18 +103,30 @@ class FolderCopy:
             self.copy_erasures()
         return tag
 
-    def copy_later_erasures(self, last_digest: str = "") -> str:
-        """Copy the erasures unless an engine has written later ones to the target. Return the last copy's digest."""
-        source, target = (
-            max((it.modified_at or EPOCH for it in bucket.versions(f"{self._prefix}erasures/")), default=EPOCH)
-            for bucket in (self._source, self._target)
-        )
-        is_due = source >= target
-        if last_digest and not is_due:
+    def copy_later_erasures(self, last_digests: str = "") -> str:
+        """Copy each cell's erasures unless an engine has written later ones to the target.
+
+        Return the digests of the copies that the target has now, for the next call.
+        """
+        written_at = self._list_erasures(self._target)
+        digests = []
+        for key, changed_at in self._list_erasures(self._source).items():
+            present = self._target.read(self._into + key, max_bytes=MAX_ERASURES_BYTES) if last_digests else None
+            digest = sha256(present or b"").hexdigest()
             # The time of a copy says nothing about the age of its content.
-            present = self._target.read(self._into + self._prefix + ERASURES, max_bytes=MAX_ERASURES_BYTES)
-            is_due = sha256(present or b"").hexdigest() == last_digest
-        return (self.copy_erasures() or last_digest) if is_due else last_digest
+            if digest in last_digests.split():
+                digests.append(self._copy_erasures_at(key) or digest)
+            elif changed_at >= written_at.get(key, EPOCH):
+                digests.append(self._copy_erasures_at(key))
+        return " ".join(filter(None, digests))
+
+    def _list_erasures(self, bucket: Bucket) -> dict[str, datetime]:
+        """Return when each cell's erasures were last written, by their key."""
+        times: dict[str, datetime] = {}
+        for version in bucket.versions(f"{self._prefix}erasures/"):
+            if ERASURES_KEY.fullmatch(version.key):
+                times[version.key] = max(version.modified_at or EPOCH, times.get(version.key, EPOCH))
+        return times
 
     def copy_points_after(self, last: str) -> str:
         """Copy the restore points after the one with this key, and return the newest key.
@@ -128,8 +145,9 @@ class FolderCopy:
         known = read_manifest(self._target, last) if last else None
         sizes = sizes if known else dict([max(sizes.items())])
         for chain in {point.chain for key in sizes if (point := parse_point(key))}:
-            first = known.segments - 1 if known and known.chain == chain else 0
-            self._copy(self._find_missing(f"archive/{chain}/", after=f"{first:06}"))
+            copied = known.needed_segments if known and known.chain == chain else {chain: 1}
+            for name, count in copied.items():
+                self._copy(self._find_missing(f"archive/{name}/", after=f"{count - 1:06}"))
         for key in sorted(sizes if known else self._select_missing(sizes, folder, start.removeprefix(folder))):
             self._copy_object(key, sizes[key])
         return max(sizes)
@@ -173,9 +191,10 @@ class FolderCopy:
         """Copy the segments that a manifest needs. Return whether the source has them all."""
         folder = f"{self._prefix}archive/{manifest.chain}/"
         sizes = dict(self._source.sizes(folder))
-        numbers = {key: found[1] for key in sizes if (found := parse_segment(key)) and found[1] < manifest.segments}
-        self._copy(self._select_missing({key: sizes[key] for key in numbers}, folder))
-        return len(set(numbers.values())) == manifest.segments
+        needed = manifest.needed_segments
+        segments = {key: found for key in sizes if (found := parse_segment(key)) and found[1] < needed.get(found[0], 0)}
+        self._copy(self._select_missing({key: sizes[key] for key in segments}, folder))
+        return len(set(segments.values())) == sum(needed.values())
 
     def _copy_chains(self, chains: Iterable[str]) -> None:
         for chain in chains:

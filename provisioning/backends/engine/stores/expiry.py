@@ -12,7 +12,15 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from provisioning.backends.engine.stores.bucket import Version
-from provisioning.backends.engine.stores.manifests import Manifest, Point, chain_began_at, parse_point, parse_segment
+from provisioning.backends.engine.stores.manifests import (
+    Manifest,
+    Point,
+    chain_began_at,
+    chain_of_folder,
+    count_needed_segments,
+    parse_point,
+    parse_segment,
+)
 
 # Points outlast the offered times by this much, so that a time cannot expire while it is being pinned.
 RETENTION_MARGIN = timedelta(hours=1)
@@ -106,12 +114,11 @@ def expired_segments(listing: FolderListing, rules: ExpiryRules) -> list[Version
     if listing.has_unreadable_manifest or rules.is_backing_up:
         return []
     named = chains_of(listing.points)
-    needed: dict[str, int] = {}
-    for manifest in listing.manifests:
-        needed[manifest.chain] = max(manifest.segments, needed.get(manifest.chain, 0))
+    needed = count_needed_segments(listing.manifests)
 
-    def is_expired(chain: str, number: int) -> bool:
-        return chain not in named and number >= needed.get(chain, 0) and not rules.keeps_new_chain(chain)
+    def is_expired(folder: str, number: int) -> bool:
+        chain = chain_of_folder(folder)
+        return chain not in named and number >= needed.get(folder, 0) and not rules.keeps_new_chain(chain)
 
     return [version for version in listing.segments if (found := parse_segment(version.key)) and is_expired(*found)]
 

@@ -3,6 +3,9 @@
     CLUSTER/1/NUMBER/manifest.json                  a backup; earlier releases keep their files beside it
     CLUSTER/points/2026-12-26/140300.000_CHAIN.json a restore point, with the same content
     CLUSTER/archive/CHAIN/NNNNNN-SUM-SUM.tar.gz     a segment; it holds workflow data, and is never read here
+    CLUSTER/archive/CHAIN/cell-2/NNNNNN-....tar.gz  a segment of one of several cells; each cell numbers its own
+    CLUSTER/archive/CHAIN/index/NNNNNN-....tar.gz   a segment of the request index, which all those cells need
+    CLUSTER/erasures/sealed, .../sealed-2           the erasures of the first cell, and of each further one
 
 An engine writes the manifests, and an engine runs its customer's models. So only numbers, and names of a fixed form,
 leave this module. That includes error messages and their causes.
@@ -12,6 +15,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -19,7 +23,9 @@ from typing import Any
 from common.errors import Permanent
 
 MAX_MANIFEST_BYTES = 2**20
-ARCHIVE_FORMATS = (3, 4)
+CELLS_FORMAT = 5
+ARCHIVE_FORMATS = (3, 4, CELLS_FORMAT)
+MAX_CELLS = 99
 SELF_CONTAINED_FORMATS = (1, 2)
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 MILLISECOND = timedelta(milliseconds=1)
@@ -28,9 +34,12 @@ MAX_NUMBER = 2 * 10**14
 
 _CHAIN = r"[0-9]{8}T[0-9]{6}Z-[0-9a-f]{8}"
 CHAIN = re.compile(_CHAIN)
+_INDEX = re.compile(f"{_CHAIN}/index")
 DAY = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 POINT_KEY = re.compile(rf"[^/]+/points/({DAY.pattern})/([0-9]{{6}}\.[0-9]{{3}})_({_CHAIN})\.json")
-SEGMENT_KEY = re.compile(rf"[^/]+/archive/({_CHAIN})/([0-9]{{6}})-[0-9a-f]{{16}}-[0-9a-f]{{16}}\.tar\.gz")
+_SEGMENT = r"([0-9]{6})-[0-9a-f]{16}-[0-9a-f]{16}\.tar\.gz"
+SEGMENT_KEY = re.compile(rf"[^/]+/archive/({_CHAIN}(?:/index|/cell-[0-9]{{1,2}})?)/{_SEGMENT}")
+ERASURES_KEY = re.compile(r"[^/]+/erasures/sealed(?:-[0-9]{1,2})?")
 RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}")
 COUNTED = ("instances", "jobs", "timers", "subscriptions", "incidents", "processes")
 
@@ -82,6 +91,30 @@ class Manifest:
     counts: tuple[Counts, ...]
     # Each partition's last position.
     ends: tuple[int, ...] = ()
+    # With several cells, how many segments it needs of each cell. `segments` then counts those of the index.
+    cell_segments: tuple[int, ...] = ()
+
+    @property
+    def cells(self) -> int:
+        """How many cells had data."""
+        return len(self.cell_segments) or 1
+
+    @property
+    def needed_segments(self) -> dict[str, int]:
+        """How many segments it needs from each folder below `archive/`."""
+        if not self.cell_segments:
+            return {self.chain: self.segments}
+        of_cells = {f"{self.chain}/cell-{cell}": count for cell, count in enumerate(self.cell_segments, 1)}
+        return {f"{self.chain}/index": self.segments} | of_cells
+
+
+def count_needed_segments(manifests: Iterable[Manifest]) -> dict[str, int]:
+    """Return how many segments these manifests need together, by folder."""
+    needed: dict[str, int] = {}
+    for manifest in manifests:
+        for folder, count in manifest.needed_segments.items():
+            needed[folder] = max(count, needed.get(folder, 0))
+    return needed
 
 
 def parse_point(key: str) -> Point | None:
@@ -92,9 +125,14 @@ def parse_point(key: str) -> Point | None:
 
 
 def parse_segment(key: str) -> tuple[str, int] | None:
-    """Return the chain and number of the segment with this key, or None if the key is not that of a segment."""
+    """Return the folder and number of the segment with this key, or None if the key is not that of a segment."""
     match = SEGMENT_KEY.fullmatch(key)
-    return (match[1], int(match[2])) if match and chain_began_at(match[1]) else None
+    return (match[1], int(match[2])) if match and chain_began_at(chain_of_folder(match[1])) else None
+
+
+def chain_of_folder(folder: str) -> str:
+    """Return the chain that a folder of segments belongs to."""
+    return folder.partition("/")[0]
 
 
 def chain_began_at(chain: str) -> datetime | None:
@@ -152,18 +190,26 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         release=_name(document, "release", RELEASE),
         partitions=1 + (len(_member(document, "further_partitions", list)) if "further_partitions" in document else 0),
         taken_at=_time(document, "taken_at"),
-        chain=_name(archive, "chain", CHAIN),
+        chain=chain_of_folder(_name(archive, "chain", _INDEX if version == CELLS_FORMAT else CHAIN)),
         since=_time(archive, "since"),
         segments=_number(archive, "segments"),
         ends=_ends(document),
+        cell_segments=_cell_segments(document) if version == CELLS_FORMAT else (),
         counts=tuple(
             Counts(_time(entry, "at"), *(_number(entry, name) for name in COUNTED))
             for entry in _member(document, "counts", list)
         ),
     )
-    if manifest.segments == 0:
+    if 0 in manifest.needed_segments.values():
         raise _Invalid("it names no segment")
     return manifest
+
+
+def _cell_segments(document: dict[str, Any]) -> tuple[int, ...]:
+    parts = _member(document, "cells", list)
+    if not 1 < len(parts) <= MAX_CELLS:
+        raise _Invalid("`cells` is out of range")
+    return tuple(_number(_member(part, "archive", dict), "segments") for part in parts)
 
 
 def _ends(document: dict[str, Any]) -> tuple[int, ...]:

@@ -193,10 +193,11 @@ class StoreClient:
         names = {(entry.object_name or "").removeprefix(prefix) for entry in entries}
         return sorted(name.removesuffix("/") for name in names if name.endswith("/"))
 
-    def find_tag(self, key: str) -> str:
+    def find_tag(self, prefix: str) -> str:
         """See `Bucket`. Some stores list no ETag."""
-        entries = self._list(key[: key.rfind("/") + 1], recursive=True, with_versions=False)
-        return next((f"{it.etag} {it.size} {it.last_modified}" for it in entries if it.object_name == key), "")
+        entries = self._list(prefix[: prefix.rfind("/") + 1], recursive=True, with_versions=False)
+        found = (entry for entry in entries if (entry.object_name or "").startswith(prefix))
+        return ", ".join(sorted(f"{entry.etag} {entry.size} {entry.last_modified}" for entry in found))
 
     def read(self, key: str, *, max_bytes: int, offset: int = 0) -> bytes | None:
         """See `Bucket`."""

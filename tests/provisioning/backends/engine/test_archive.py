@@ -122,7 +122,7 @@ DAMAGE = {
     "nested": (b"[" * 100_000, "is not JSON"),
     "a list": (json.dumps([SECRET]).encode(), "`format` is missing"),
     "large": (changed(padding=" " * 2**20), "larger than 1 MiB"),
-    "later format": (changed(format=5), "format 5 is unknown"),
+    "later format": (changed(format=6), "format 6 is unknown"),
     "earlier format": (b'{"format": 2}', "does not match its name"),
     "release": (changed(release=SECRET), "`release` is missing or invalid"),
     "time": (changed(taken_at=10**30), "`taken_at` is out of range"),
