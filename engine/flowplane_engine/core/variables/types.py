@@ -45,8 +45,9 @@ def find_type_changes(
     would turn a Long into an Integer, and a Java worker would fail to cast it.
     """
     changes = {}
+    stored = scope.types
     for name, raw in split(variables).items():
-        before = scope.types.get(name, "")
+        before = stored.get(name, "")
         after = before
         if given is not None:
             after = given.get(name, "")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import re
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -27,15 +28,27 @@ class AuditedRoutes:
         audited = [route for route in routes if route.audit_name]
         dialects = {route.dialect for route in audited}
         self._tables = [RouteTable(dialect, audited) for dialect in dialects]
+        # Each spelling of a path contains its first segment, so most requests need no lookup.
+        self._first_segments = {
+            method: _match_first_segments(route for route in audited if route.method == method)
+            for method in {route.method for route in audited}
+        }
 
     def find(self, method: str, target: str) -> Declaration | None:
         """Return a request's route, if that is audited."""
         # The view reads the method in this way, even if it was the client that added a suffix.
         method = read_method(method)
+        if method not in self._first_segments or not self._first_segments[method].search(target):
+            return None
         for table in self._tables:
             if found := table.find(method, table.dialect.read_path(target)):
                 return found.route
         return None
+
+
+def _match_first_segments(routes: Iterable[Declaration]) -> re.Pattern[str]:
+    segments = {re.escape(route.path.lstrip("/").partition("/")[0]) for route in routes}
+    return re.compile(f"/(?:{'|'.join(segments)})")
 
 
 def is_dry_run(route: Declaration, body: bytes) -> bool:

@@ -120,15 +120,24 @@ def make_router(*scopes: Scope) -> Router[Camunda7Request]:
 
 def to_stored(variables: Variables) -> bytes:
     """Return a body's variables for a command. Raises `Refused`."""
+    if not variables:
+        return NO_VARIABLES
     return read_variables(store_variables(variables).decode())
 
 
 def read_object(content: bytes, kind: type[_Body]) -> _Body:
     """Return a JSON object as this kind. A member that is null counts as missing. Raises `Refused`."""
+    try:
+        # Raw values are not checked for their encoding, so the bytes are decoded first.
+        return msgspec.json.decode(content.decode(), type=kind, strict=False)
+    except (msgspec.DecodeError, UnicodeError, RecursionError):
+        return _read_without_unset(content, kind)
+
+
+def _read_without_unset(content: bytes, kind: type[_Body]) -> _Body:
     known = _list_members(kind)
     members = {}
     try:
-        # Raw values are not checked for their encoding.
         text = content.removeprefix(codecs.BOM_UTF8).decode().strip()
         if text in ("", "null"):
             text = "{}"
@@ -142,7 +151,11 @@ def read_object(content: bytes, kind: type[_Body]) -> _Body:
                 raise Refused(f"This engine cannot follow {name[:100]!r} here. It takes: {', '.join(known)}.")
         return msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-        raise Refused(f"The body is not valid: {error}.") from None
+        advice = ""
+        # This is how msgspec names a value in a dictionary.
+        if str(error).endswith("[...]`") and "object" in str(error).partition(", got")[0].lower():
+            advice = ' Write each variable as in {"total": {"value": 120, "type": "Long"}}.'
+        raise Refused(f"The body is not valid: {error}.{advice}") from None
 
 
 @cache

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 _ROUTERS: Final = (definitions.route, instances.route, variables.route, external_tasks.route, tasks.route, events.route)
 # In the place of an id, these words name operations that the engine lacks.
 _OPERATIONS: Final = frozenset({"key", "registered", "report", "statistics", "topic-names"})
+_NO_CONTENT: Final = HttpResponse(HTTPStatus.NO_CONTENT)
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Camunda 7 routes" lists the operations that it has, and those it lacks.'
 
 
@@ -50,6 +51,8 @@ def find_route(method: str, path: str) -> Match[Route[Camunda7Request]]:
     if found is None or ("{id}" in found.route.path and found.names[0] in _OPERATIONS):
         # A 404 would tell the client that the thing that it asks for does not exist.
         detail = f"This engine has no {method} {CAMUNDA7_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
+        if found is None and (methods := load_table().list_methods(path)):
+            detail += f" This path takes {', '.join(methods)}."
         raise Refused(detail, RpcStatus.UNIMPLEMENTED)
     return found
 
@@ -95,7 +98,7 @@ class Camunda7Service:
 
 def _describe_result(result: object) -> HttpResponse:
     if result is None or result == b"":
-        return HttpResponse(HTTPStatus.NO_CONTENT)
+        return _NO_CONTENT
     if isinstance(result, HttpResponse):
         return result
     if isinstance(result, bytes):

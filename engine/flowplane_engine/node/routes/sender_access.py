@@ -8,11 +8,12 @@ import math
 import re
 import time
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, urlencode
+
+from msgspec.structs import replace
 
 from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.routes.control_routes import NO_STORE

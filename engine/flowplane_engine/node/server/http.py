@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
+import msgspec
+
 from flowplane_engine.node.server.limits import BUFFERED_FILES_BYTES, MEGABYTE
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.dialects import is_camunda7
@@ -20,8 +22,7 @@ if TYPE_CHECKING:
 INBOUND_PREFIX = "/inbound/"
 
 
-@dataclass(frozen=True, slots=True)
-class HttpHead:
+class HttpHead(msgspec.Struct, frozen=True):
     """The request line and the headers that matter. `target` is the path with its query.
 
     Attributes:

@@ -1,4 +1,4 @@
-"""A client connection that speaks HTTP/1.1: one request at a time, parsed by h11."""
+"""A client connection that speaks HTTP/1.1: one request at a time."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import h11
 
+from flowplane_engine.node.server.deadline import Deadline
 from flowplane_engine.node.server.http import (
     HttpHead,
     check_body_length,
@@ -16,6 +17,7 @@ from flowplane_engine.node.server.http import (
     fit_response,
     reserve_body,
 )
+from flowplane_engine.node.server.http1_messages import CONTINUE, RequestReader, encode_response
 from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
@@ -41,8 +43,7 @@ class Http1Connection(asyncio.Protocol):
         self._server_budget = budget
         self._budget = budget
         self._on_lost = on_lost
-        self._parser = h11.Connection(h11.SERVER, max_incomplete_event_size=limits.header_bytes)
-        self._timer: asyncio.TimerHandle | None = None
+        self._deadline = Deadline(self._loop)
         self._is_idle = True
         self._is_draining = False
         self._is_closing = False
@@ -53,6 +54,7 @@ class Http1Connection(asyncio.Protocol):
         # The current request. Without a responder it is refused, and the rest of its body is discarded.
         self._head = _NO_REQUEST
         self._responder: Responder | None = None
+        self._has_responded = False
         self._body = bytearray()
         self._reserved_bytes = 0
         self._task: asyncio.Task[None] | None = None
@@ -62,16 +64,14 @@ class Http1Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Take over a connection on which a request has begun."""
         self._transport = cast("asyncio.Transport", transport)
-        if transport.get_extra_info("ssl_object"):
-            self._scheme = b"https"
-        else:
-            self._scheme = b"http"
+        scheme = b"https" if transport.get_extra_info("ssl_object") else b"http"
+        self._reader = RequestReader(scheme, self._limits.header_bytes)
 
     def connection_lost(self, error: Exception | None) -> None:
         """Cancel the request of a client that has left."""
         self._is_lost = True
         self._is_closing = True
-        self._cancel_timer()
+        self._deadline.close()
         self._release()
         if self._task is None:
             self._on_lost(self)
@@ -91,7 +91,7 @@ class Http1Connection(asyncio.Protocol):
         """Process bytes from the client."""
         if self._is_closing:
             return
-        self._parser.receive_data(data)
+        self._reader.receive(data)
         if self._task is None and not self._is_writing_paused:
             self._advance()
             return
@@ -124,7 +124,7 @@ class Http1Connection(asyncio.Protocol):
 
     def _fail(self, error: Refused) -> None:
         self._is_draining = True
-        if self._parser.our_state in (h11.IDLE, h11.SEND_RESPONSE):
+        if not self._has_responded:
             self._send(describe_refusal(error, self._head.target))
         self._close()
 
@@ -132,15 +132,7 @@ class Http1Connection(asyncio.Protocol):
         if not self._is_closing:
             self._is_closing = True
             self._transport.close()
-            self._set_timer(_CLOSE_TIMEOUT_SECONDS, self._transport.abort)
-
-    def _set_timer(self, seconds: float, action: Callable[[], None]) -> None:
-        self._cancel_timer()
-        self._timer = self._loop.call_later(seconds, action)
-
-    def _cancel_timer(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
+            self._deadline.set(_CLOSE_TIMEOUT_SECONDS, self._transport.abort)
 
     def _time_out(self) -> None:
         self._fail(Refused("The request took too long to arrive.", HTTPStatus.REQUEST_TIMEOUT))
@@ -151,9 +143,9 @@ class Http1Connection(asyncio.Protocol):
         """Work through what has arrived, until more is needed or a request is being answered."""
         try:
             while self._task is None and not self._is_writing_paused and not self._is_closing:
-                if self._parser.our_state in (h11.DONE, h11.MUST_CLOSE) and self._parser.their_state != h11.SEND_BODY:
+                if self._has_responded and not self._reader.is_in_body:
                     self._finish_request()
-                elif not self._read_event():
+                elif not self._read_part():
                     return
         except h11.RemoteProtocolError as error:
             # The parser's message may quote a token.
@@ -162,37 +154,38 @@ class Http1Connection(asyncio.Protocol):
                 Refused("The request is not valid HTTP/1.1, or its headers are too long.", status, status.phrase)
             )
 
-    def _read_event(self) -> bool:
+    def _read_part(self) -> bool:
         """Handle the next part of a request, and return whether there was one."""
+        reader = self._reader
         if self._is_idle:
-            if not self._parser.trailing_data[0]:
+            if not reader.unread_bytes:
                 return False
             self._is_idle = False
-            self._set_timer(self._limits.request_seconds, self._time_out)
-        event = self._parser.next_event()
+            self._deadline.set(self._limits.request_seconds, self._time_out)
         try:
-            if isinstance(event, h11.Request):
-                self._admit(event)
-            elif isinstance(event, h11.Data):
-                self._add_data(event.data)
-            elif isinstance(event, h11.EndOfMessage):
-                self._start()
-            else:
-                return False
+            if not reader.is_in_body:
+                head = reader.read_head()
+                if head is None:
+                    return False
+                self._admit(head)
+            if data := reader.read_body():
+                self._add_data(data)
+            if reader.is_in_body:
+                return bool(data)
+            self._start()
         except Refused as error:
             self._refuse(error)
         return True
 
-    def _admit(self, request: h11.Request) -> None:
-        fields = dict(request.headers)
-        fields[b":scheme"] = self._scheme
-        self._head = HttpHead.read(request.method, request.target, fields)
-        responder = self._service(self._head)
-        check_body_length(responder, int(fields.get(b"content-length", 0)), self._limits.message_bytes)
+    def _admit(self, head: HttpHead) -> None:
+        self._head = head
+        self._is_draining |= self._reader.is_last
+        responder = self._service(head)
+        check_body_length(responder, self._reader.declared_length, self._limits.message_bytes)
         self._responder = responder
         self._budget = choose_budget(responder, self._server_budget)
-        if self._parser.they_are_waiting_for_100_continue:
-            self._transport.write(self._parser.send(h11.InformationalResponse(status_code=100, headers=[])))
+        if self._reader.expects_continue:
+            self._transport.write(CONTINUE)
 
     def _add_data(self, data: bytes | bytearray) -> None:
         if self._responder is not None:
@@ -206,12 +199,12 @@ class Http1Connection(asyncio.Protocol):
         self._responder = None
         self._release()
         # Such a client may send its body or its next request now, and nothing tells which.
-        self._is_draining |= self._parser.they_are_waiting_for_100_continue
+        self._is_draining |= self._reader.expects_continue
         self._send(describe_refusal(error, self._head.target))
 
     def _start(self) -> None:
         if self._responder is not None:
-            self._cancel_timer()
+            self._deadline.clear()
             self._task = self._loop.create_task(self._respond(self._responder, bytes(self._body)))
             self._task.add_done_callback(self._end_task)
             self._body.clear()
@@ -231,39 +224,31 @@ class Http1Connection(asyncio.Protocol):
     def _send(self, response: HttpResponse) -> None:
         if self._is_closing:
             return
-        status = response.status
-        headers = response.list_headers()
-        if self._is_draining:
-            headers.append(("connection", "close"))
-        send = self._parser.send
-        head = send(h11.Response(status_code=status.value, reason=status.phrase, headers=headers))
-        if response.body and self._head.method != "HEAD":
-            body = send(h11.Data(response.body))
-        else:
-            body = b""
-        self._transport.write(b"".join((head, body, send(h11.EndOfMessage()))))
+        self._transport.write(encode_response(response, self._head.method, is_last=self._is_draining))
+        self._has_responded = True
         if self._is_writing_paused:
-            self._wait_for_reader(len(body))
+            self._wait_for_reader(len(response.body))
 
     def _wait_for_reader(self, size: int) -> None:
         if self._budget.reserve(size):
             self._reserved_bytes += size
-            self._set_timer(self._limits.request_seconds, self._transport.abort)
+            self._deadline.set(self._limits.request_seconds, self._transport.abort)
         else:
             self._transport.abort()
 
     def _finish_request(self) -> None:
         self._release()
-        if self._is_draining or h11.MUST_CLOSE in self._parser.states.values():
+        if self._is_draining:
             self._close()
             return
-        self._parser.start_next_cycle()
+        self._has_responded = False
         self._head = _NO_REQUEST
         self._responder = None
         self._is_idle = True
-        self._set_timer(self._limits.idle_seconds, self._close)
-        self._early_bytes = len(self._parser.trailing_data[0])
-        self._transport.resume_reading()
+        self._deadline.set(self._limits.idle_seconds, self._close)
+        if self._early_bytes > self._limits.header_bytes:
+            self._transport.resume_reading()
+        self._early_bytes = self._reader.unread_bytes
 
     def _release(self) -> None:
         self._budget.release(self._reserved_bytes)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import Any, Final
 
 from flowplane_engine.languages.bpmn.assignments import read_time, write_time
@@ -40,6 +41,8 @@ def write_date(stored: str) -> str:
     return read_time(stored).replace("Z", "+0000")
 
 
+# The tasks of one fetch have the same deadline.
+@lru_cache(maxsize=1)
 def write_moment(milliseconds: int) -> str:
     """Like `write_date`, for the milliseconds since 1970."""
     return write_time(milliseconds).replace("Z", "+0000")

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
 
 _TYPES: Final = ("String", "Boolean", "Integer", "Short", "Long", "Double", "Date", "Json", "Object", "Null")
+# A value that fits one of these is stored as it came.
+_SIMPLE_TYPES: Final = frozenset({"String", "Boolean", "Integer", "Short", "Long"})
 _JSON_FORMAT: Final = "application/json"
 _OBJECT: Final = "Object:"
 _NULL: Final = msgspec.Raw(b"null")
@@ -52,9 +54,13 @@ def read_value(name: str, variable: TypedValue) -> tuple[bytes, str]:
     """Return a variable's JSON as it is stored, and its type or "". Raises `Refused`."""
     if "\0" in name:
         raise _refuse(name, "has the character U+0000 in its name")
+    value = bytes(variable.value)
+    given = variable.type or ""
+    if given in _SIMPLE_TYPES and not variable.value_info and fits_type(value, given):
+        return value, given
     type_name = _read_type(name, variable)
     # A list or an object may come back as a text, which should not show how its client has spaced it.
-    value = msgspec.json.format(bytes(variable.value), indent=-1)
+    value = msgspec.json.format(value, indent=-1)
     if not type_name:
         return value, ""
     with suppress(ValueError, msgspec.DecodeError, RecursionError):

@@ -56,4 +56,6 @@ def is_camunda7(target: str) -> bool:
 
 def _drop_extra_slashes(path: str) -> str:
     """A client's base address may end in a slash, and the client then sends two."""
-    return _SLASHES.sub("/", path).rstrip("/")
+    if "//" in path:
+        path = _SLASHES.sub("/", path)
+    return path.rstrip("/")

@@ -49,7 +49,8 @@ class RouteTable(Generic[_Route]):
     def find(self, method: str, path: str) -> Match[_Route] | None:
         """Return the route for a method and for a path from `Dialect.read_path`."""
         for route, segments in self._groups.get(_choose_group(path), ()):
-            if route.method == method:
+            # Most routes of a group differ in their last segment.
+            if route.method == method and (path.endswith(segments[-1]) or route.path.endswith("}")):
                 found = _match(route, segments, path)
                 if found is not None:
                     return found

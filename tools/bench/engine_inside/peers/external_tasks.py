@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from functools import partial
 from itertools import pairwise
 from ssl import SSLContext
-from typing import Any
 
 import aiohttp
 import requests
 
 from tools.bench.engine_inside.costs import CALLERS, RunOrders
 from tools.bench.engine_inside.models import ORDER
+from tools.bench.engine_inside.peers.json_client import JsonClient
 
 WARM_UP_ROUND_SECONDS = 5
 START_CALLERS = 8
@@ -58,7 +58,8 @@ async def connected(address: str, trust: SSLContext | None = None, token: str = 
         form = aiohttp.FormData({"deployment-name": "order"})
         form.add_field("order.bpmn", _model(), filename="order.bpmn")
         await (await session.post("deployment/create", data=form)).read()
-        yield partial(_run_orders, session)
+        with closing(JsonClient(address, trust, headers)) as client:
+            yield partial(_run_orders, client)
         running = await (await session.get("process-instance/count")).json()
         if running["count"]:
             raise RuntimeError(f"{running['count']} orders were counted, but have not ended at {address}.")
@@ -70,9 +71,9 @@ async def warm_up(run: RunOrders, orders: int) -> None:
         orders -= await run(WARM_UP_ROUND_SECONDS)
 
 
-async def _run_orders(session: aiohttp.ClientSession, seconds: float) -> int:
+async def _run_orders(client: JsonClient, seconds: float) -> int:
     async with asyncio.TaskGroup() as group:
-        load, end = _Load(session), time.perf_counter() + seconds
+        load, end = _Load(client), time.perf_counter() + seconds
         for topic in ORDER:
             group.create_task(load.work(topic, end))
         for _ in range(START_CALLERS):
@@ -81,8 +82,8 @@ async def _run_orders(session: aiohttp.ClientSession, seconds: float) -> int:
 
 
 class _Load:
-    def __init__(self, session: aiohttp.ClientSession) -> None:
-        self._session = session
+    def __init__(self, client: JsonClient) -> None:
+        self._post = client.post
         self._open_orders = asyncio.Semaphore(CALLERS)
         self.started = 0
 
@@ -118,7 +119,3 @@ class _Load:
         await self._post(f"external-task/{task_id}/complete", {"workerId": topic, "variables": result})
         if topic == ORDER[-1]:
             self._open_orders.release()
-
-    async def _post(self, path: str, content: Any) -> Any:
-        async with self._session.post(path, json=content) as response:
-            return await response.json() if response.status == 200 else None

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import base64
-from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
 
 from flowplane_engine.node.gateway.access.token_exchange import TokenExchange, refuse_password
 from flowplane_engine.node.server.http import FileResponder, check_body_length, describe_refusal
