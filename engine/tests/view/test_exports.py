@@ -3,8 +3,10 @@
 import json
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
+from flowplane_engine.languages.variable_types import attach_types
 from flowplane_engine.view.destinations.search.server import SearchServer
 from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.history import retention
@@ -103,6 +105,28 @@ def test_an_export_copies_again_to_an_empty_server_that_did_not_confirm_its_temp
         with pytest.raises(RemoteFailed, match="503"):
             scenario.export()
     assert count(scenario, "export_positions WHERE source = 0") == 1
+
+
+def test_variables_with_the_types_of_camunda_7_are_exported_as_their_plain_json(scenario, tmp_path):
+    documents = []
+
+    def receive(_method, _path, content, **_):
+        documents.extend(map(json.loads, content.splitlines()))
+        return SimpleNamespace(status_code=503, content=b"")
+
+    plain = b'{"count":5,"day":"2027-01-31T10:00:00.250Z","tree":{"a":1}}'
+    typed = attach_types(plain, {"count": "Long", "day": "Date", "tree": "Json"})
+    with Proxy(tmp_path, SimpleNamespace(request=receive)) as proxy:
+        scenario.create_export(proxy.destination("orders"))
+        scenario.start_with_json(typed.decode())
+        stored = {"index_templates": [{"index_template": {"_meta": {"cluster": str(tmp_path)}}}]}
+        proxy.responses = {"_refresh": (200, b"{}"), "_index_template": (200, json.dumps(stored).encode())}
+        with pytest.raises(RemoteFailed, match="503"):
+            scenario.export()
+
+    assert count(scenario, "variable_types") == 3
+    exported = {it["name"]: json.loads(it["value"]) for it in documents if it.get("record") == "variable"}
+    assert exported == json.loads(plain)
 
 
 def test_changes_that_wait_for_five_minutes_are_a_stall(scenario, monkeypatch):

@@ -81,7 +81,7 @@ def _read_form(content: bytes, is_deployed: bool) -> Form:
     else:
         form_id = None
     if not isinstance(form_id, str) or not form_id.strip() or not form_id.isprintable():
-        raise ModelError(["The form has no id."])
+        raise ModelError(['The form has no id. Add one, as in "id": "approval", or leave the file out.'])
     problems = [
         f"The form has {constant}, which is not valid JSON: write a number, a text or null."
         for constant in constants[:1]

@@ -56,7 +56,8 @@ def read_processes(root: XmlElement, xml: bytes, *, is_camunda7: bool = False) -
     source = Source(root, is_new=True, is_camunda7=is_camunda7)
     executable = _find_executable(source.processes)
     if not executable:
-        source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
+        way_out = " Mark one, or leave the file out." if is_camunda7 else ""
+        source.problems.add_message(f"The file has no executable process: none is marked with isExecutable.{way_out}")
     check_size(source, executable)
     check_ids(source, executable)
     drafts = [_read_with_warnings(source, node, xml) for node in executable]

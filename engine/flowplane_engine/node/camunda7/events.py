@@ -26,6 +26,9 @@ if TYPE_CHECKING:
 
 _MAX_RECEIVERS: Final = 1000
 _MAX_LOOKUPS: Final = 10
+_OVERTAKEN: Final = "Other messages kept reaching the receiver first. Try again."
+# After one of these, a command may have taken effect.
+_UNKNOWN_OUTCOMES: Final = (RpcStatus.UNAVAILABLE, RpcStatus.INTERNAL, RpcStatus.DEADLINE_EXCEEDED)
 
 route = make_router(Scope.PUBLISH)
 
@@ -68,9 +71,9 @@ class _Correlation:
                     return await self._start(processes[0])
                 raise self._refuse("No waiting instance and no start event matches it")
             # If the instance has moved on since the lookup, it may wait for the same message again.
-            if results := await self._deliver(subscriptions[0]):
+            if results := await self._deliver(subscriptions[0]["id"]):
                 return results
-        raise Refused("Other messages kept reaching the receiver first. Try again.", HTTPStatus.SERVICE_UNAVAILABLE)
+        raise Refused(_OVERTAKEN, HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def send_to_all(self) -> list[Json]:
         """Each receiver gets a command of its own, so an error says how far the message has come."""
@@ -85,12 +88,16 @@ class _Correlation:
         if not results:
             raise refusal
         progress = f"{len(results)} of {len(subscriptions) + len(processes)} receivers"
-        detail = f"The message has reached only {progress}. The last error was: {refusal.detail}"
+        if refusal.rpc_status in _UNKNOWN_OUTCOMES:
+            progress += ", and perhaps one more"
+        detail = f"The message has reached only {progress}. The error at the last receiver was: {refusal.detail}"
         raise Refused(detail, HTTPStatus.INTERNAL_SERVER_ERROR)
 
-    async def _reach_each(self, subscriptions: list[int], processes: list[str]) -> tuple[list[Json], Refused | None]:
+    async def _reach_each(self, subscriptions: list[Json], processes: list[str]) -> tuple[list[Json], Refused | None]:
         """Return the results and the last error. A receiver that cannot take the message does not hold up others."""
-        commands = [partial(self._deliver, key) for key in subscriptions]
+        # The instances for which a subscription has taken the message.
+        reached: set[int] = set()
+        commands = [partial(self._follow, subscription, reached) for subscription in subscriptions]
         commands += [partial(self._start, process_id) for process_id in processes]
         results = []
         refusal = None
@@ -103,12 +110,27 @@ class _Correlation:
                     break
         return results, refusal
 
-    async def _find_receivers(self, limit: int) -> tuple[list[int], list[str]]:
+    async def _follow(self, subscription: Json, reached: set[int]) -> list[Json]:
+        """If a receiver has moved on since the lookup and waits for the message again, it must not be left out."""
+        instance = subscription["instance"]
+        for _ in range(_MAX_LOOKUPS):
+            results = await self._deliver(subscription["id"])
+            # In an instance that was reached, this very message may have ended the wait.
+            if results or instance in reached:
+                reached.add(instance)
+                return results
+            later, _processes = await self._find_receivers(1, instance)
+            if not later:
+                return []
+            subscription = later[0]
+        raise Refused(_OVERTAKEN, RpcStatus.FAILED_PRECONDITION)
+
+    async def _find_receivers(self, limit: int, instance: int | None = None) -> tuple[list[Json], list[str]]:
         body = self._body
         query = {
             "eventName": body.message_name,
             "businessKey": body.business_key,
-            "processInstanceId": body.process_instance_id,
+            "processInstanceId": instance or body.process_instance_id,
             "correlationKeys": _list_conditions(body.correlation_keys),
             "localCorrelationKeys": _list_conditions(body.local_correlation_keys),
             "maxResults": limit,

@@ -134,6 +134,9 @@ def write_value(value: bytes, type_name: str | None, *, deserializes: bool = Fal
     written: object = msgspec.Raw(value)
     if type_name in ("Object", "Json") and not deserializes and value != b"null":
         written = value.decode()
+    elif type_name == "Double" and value.lstrip(b"-").isdigit():
+        # Another interface has stored a whole number in it.
+        written = msgspec.Raw(value + b".0")
     elif type_name == "Date" and value != b"null":
         try:
             written = write_date(msgspec.json.decode(value))

@@ -10,14 +10,17 @@ from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.tasks import BackgroundTasks
 
 
-def send(reached, at_second_receiver):
-    async def read_view(*_):
-        return {"subscriptions": [1, 2, 3], "processes": []}
+def send(reached, at_second_receiver, instances=(10, 20, 30), later=()):
+    async def read_view(_route, _name, query):
+        waiting = [(key, query["processInstanceId"]) for key in later]
+        if query["processInstanceId"] is None:
+            waiting = enumerate(instances, 1)
+        return {"subscriptions": [{"id": key, "instance": instance} for key, instance in waiting], "processes": []}
 
     async def main():
         async def run(key, *_):
-            if key == 2:
-                at_second_receiver(handling)
+            if key == 2 and at_second_receiver(handling) == "moved on":
+                return b""
             await asyncio.sleep(0)
             reached.append(key)
             return b"{}"
@@ -49,3 +52,15 @@ def test_only_a_failure_of_the_cluster_stops_it(status, expected):
     refusal = send(reached, refuse).exception()
     assert (reached, refusal.status) == (expected, 500)
     assert f"only {len(expected)} of 3" in refusal.detail
+    assert ("perhaps one more" in refusal.detail) == (status is RpcStatus.UNAVAILABLE)
+
+
+@pytest.mark.parametrize(
+    ("instances", "later", "expected"),
+    [((10, 20, 30), [4], [1, 4, 3]), ((10, 20, 30), [], [1, 3]), ((10, 10, 30), [4], [1, 3])],
+    ids=["waits_again", "waits_no_more", "moved_by_this_message"],
+)
+def test_a_receiver_that_has_moved_on_gets_it_once_if_it_waits_again(instances, later, expected):
+    reached = []
+    send(reached, lambda _: "moved on", instances, later).result()
+    assert reached == expected

@@ -11,7 +11,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.view.queries.camunda7.listing import list_items
 from flowplane_engine.view.routes import REST_ROUTES
 from tests.languages.bpmn import build
-from tests.node.camunda7.client import AS_JSON, assert_refused, external, model, step, typed, values
+from tests.node.camunda7.client import AS_JSON, EACH_TYPE, assert_refused, external, model, step, typed, values
 from tests.node.gateway.tokens import AUDIENCE
 from tests.node.process import ROOT
 
@@ -80,6 +80,7 @@ def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
         (start, {"variables": {"a": typed("Json", "{")}}, "does not fit"),
         (start, {"variables": {"a": typed("String", "x", transient=True)}}, "transient"),
         (start, {"variables": {"a": {"total": 1}}}, "total"),
+        (start, {"variables": {"a": 1}}, "Write each variable as"),
         (start, [], "not valid"),
         ("POST external-task/fetchAndLock", fetch, "tenantIdIn"),
         ("POST signal", {"name": name, "executionId": instance}, "executionId"),
@@ -99,6 +100,46 @@ def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
     assert ours.ids("process-instance", processDefinitionKey=name) == {instance}
     assert ours.variables(instance) == {}
     assert ours.post("process-instance", processInstanceIds=[]) == []
+
+
+def test_a_request_with_the_wrong_method_learns_the_right_one(ours):
+    assert_refused(ours.send("GET", "process-definition/key/order/start"), 501, "This path takes POST.")
+
+
+def test_each_file_that_cannot_run_is_named_with_a_way_out(ours, name):
+    sketch = model("sketch").replace(b'isExecutable="true"', b'isExecutable="false"')
+    files = {"a": ("a.bpmn", model(name)), "b": ("b.bpmn", sketch), "c": ("c.form", b"{}")}
+    message = ours.send("POST", "deployment/create", files=files).json()["message"]
+    assert re.findall(r"(\S+) cannot be deployed:\n.*leave the file out", message) == ["b.bpmn", "c.form"]
+    assert ours.get("process-definition", key=name) == []
+
+
+def test_variables_keep_their_types_through_a_modification_if_the_new_values_fit(ours, node, name):
+    ours.deploy(model(name, external("unused"), external(name, "later")))
+    instance = ours.start(name, variables=EACH_TYPE)
+    changes = {"large": 6, "real": 7, "day": "2028-02-01T11:00:00+01:00", "names": ["c"], "small": 100_000, "new": 1}
+    move = {
+        "sourceElementInstruction": {"sourceElementId": "work"},
+        "targetElementId": "later",
+        "variableInstructions": [{"variables": changes}],
+    }
+
+    ours.post(f"http://127.0.0.1:{node.port}/v2/process-instances/{instance}/modification", moveInstructions=[move])
+
+    expected = EACH_TYPE | {
+        "large": typed("Long", 6),
+        "real": typed("Double", 7.0),
+        "day": typed("Date", "2028-02-01T10:00:00.000+0000"),
+        "names": EACH_TYPE["names"] | {"value": '["c"]'},
+        "small": typed("Integer", 100_000),
+        "new": typed("Integer", 1),
+    }
+    (task,) = ours.fetch(name)
+    assert task["variables"] == expected
+    # The Python clients take the value as its JSON has it, whatever type stands beside it.
+    assert type(task["variables"]["real"]["value"]) is float
+    history = ours.get("history/variable-instance", processInstanceId=instance, deserializeValues=False)
+    assert {it["name"]: typed(it["type"], it["value"], **it["valueInfo"]) for it in history} == expected
 
 
 def test_starts_are_metered_and_a_deletion_is_journaled(ours, node, issuer, name):

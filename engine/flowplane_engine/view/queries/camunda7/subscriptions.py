@@ -56,7 +56,7 @@ _RECEIVERS: Final = Listing(
     "waits w JOIN subscriptions u ON u.key = w.key",
     "likelihood(w.kind = 'message', 0.9)",
     "+w.key",
-    {"id": column("w.key", NUMBER)},
+    {"id": column("w.key", NUMBER), "instance": column("u.instance", NUMBER)},
     constants={},
     filters={
         "eventName": equal(column("w.name", share=0.5)),
@@ -77,5 +77,5 @@ def _find_receivers(request: ViewRequest) -> Json:
     starts = request.database.execute(f"SELECT d.process_id {_MESSAGE_STARTS} AND start_message = ?", (request.name,))
     return {
         "processes": [process_id for (process_id,) in starts],
-        "subscriptions": [item["id"] for item in list_items(_RECEIVERS, request)],
+        "subscriptions": list_items(_RECEIVERS, request),
     }
