@@ -69,7 +69,7 @@ class Faults:
         self._restart([node_id], with_log_servers=True)
 
     def kill_all_machines(self, _):
-        self._restart(NODES, with_log_servers=True)
+        self._restart(list(self._cluster.nodes), with_log_servers=True)
 
     def grow(self, _):
         """Add three partitions, with kills while their logs are created and while they are added."""
@@ -101,14 +101,15 @@ class Faults:
     # The network ------------------------------------------------------------------------------------------------------
 
     def cut_both_ways(self, node_id):
-        self._cut([pair for other in NODES for pair in ((node_id, other), (other, node_id))], needs_progress=True)
+        nodes = self._cluster.nodes
+        self._cut([pair for other in nodes for pair in ((node_id, other), (other, node_id))], needs_progress=True)
 
     def cut_one_way(self, node_id):
         step = self._random.choice((1, -1))
-        self._cut([(node_id, other)[::step] for other in NODES], needs_progress=True)
+        self._cut([(node_id, other)[::step] for other in self._cluster.nodes], needs_progress=True)
 
     def cut_one_link(self, node_id):
-        other = (node_id + 1) % len(NODES)
+        other = (node_id + 1) % len(self._cluster.nodes)
         self._cut([(node_id, other), (other, node_id)], needs_progress=False)
 
     def _cut(self, directions, *, needs_progress):

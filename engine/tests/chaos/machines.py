@@ -7,7 +7,8 @@ import httpx
 import psutil
 from tests.chaos.network import Network, Router
 from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
-from tests.node.cluster.nodes import SECRET, Cluster
+from tests.node.cells.cells import Cells
+from tests.node.cluster.nodes import SECRET
 from tests.node.process import NodeProcess, with_page_budget
 from tests.view.receiver import Receiver
 
@@ -21,6 +22,7 @@ time.time = lambda: time.time_ns() / 1e9
 """
 # Nodes page all, some and nothing, and the first two write many checkpoints for the kills to hit.
 _PAGING = [with_page_budget(size) + "paging.LOG_BYTES_BETWEEN = 20_000\n" for size in (0, 50_000, 2**40)]
+_PORTS = {"--log-servers": 4222, "--log-routes": 6222, "--cell-links": 7222}
 _MAIN = "from flowplane_engine.__main__ import main; main()"
 
 
@@ -42,34 +44,38 @@ def freeze(nodes, *, kills_log_servers):
     return servers, len(nodes) + len(killed)
 
 
-class Machines(Cluster):
-    """Three nodes with three partitions."""
+class Machines(Cells):
+    """Cells of three nodes with three partitions each."""
 
     RESERVE_BYTES = 32 * 2**20
 
-    def __init__(self, folder, *, checks_view):
-        super().__init__(folder, "--disk-reserve", str(self.RESERVE_BYTES // 2**20))
+    def __init__(self, folder, *, checks_view, cells=1):
+        options = "--disk-reserve", str(self.RESERVE_BYTES // 2**20)
+        super().__init__(folder, *options, cells=cells, partitions=len(NODES), replicas=len(NODES))
         self._restart_options = "--require-data", "yes"
-        network = Network(len(NODES))
-        self.router = Router(network.address, len(NODES))
-        servers, routes = (",".join(f"{network.address(it)}:{port}" for it in NODES) for port in (4222, 6222))
-        self.layout = ("--partitions", str(self.partitions), "--log-servers", servers, "--log-routes", routes)
+        hosts = cells * len(NODES)
+        network = Network(hosts)
+        self.router = Router(network.address, hosts)
         # A view that is short of space deletes history, and a copy of its files needs room too. Both grow with the run.
         size = "size=2g" if checks_view else "size=512m"
-        for node_id in NODES:
+        for node_id in range(hosts):
+            paging = _PAGING[node_id % len(_PAGING)]
             self.disk(node_id).mkdir()
             subprocess.run(["mount", "-t", "tmpfs", "-o", size, "disk", self.disk(node_id)], check=True)
             self.set_clock(node_id, 0)
             self.nodes[node_id] = NodeProcess(
                 self.disk(node_id) / "data",
                 host=network.address(node_id),
-                program=("-c", CLOCK_PATCH.format(file=str(folder / f"clock-{node_id}")) + _PAGING[node_id] + _MAIN),
+                program=("-c", CLOCK_PATCH.format(file=str(folder / f"clock-{node_id}")) + paging + _MAIN),
                 wrapper=network.enter(node_id),
                 environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET, "FLOWPLANE_ENGINE_VIEW": "yes"},
             )
             self._stack.push(self.nodes[node_id])
         if checks_view:
             self._connect_outside()
+
+    def choose_address(self, option, node_id):
+        return f"{Network.address(node_id)}:{_PORTS[option]}"
 
     def _connect_outside(self):
         """Give the nodes a receiver, a backup store and HTTP clients."""

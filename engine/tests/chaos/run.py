@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
+from tests.chaos.cell_faults import CellFaults
 from tests.chaos.faults import Faults, ViewFaults
 from tests.chaos.history import Outcome, find_violations
 from tests.chaos.machines import NODES, Machines
@@ -30,7 +31,7 @@ def break_cluster(cluster, workload, faults, arguments, chance):
     counts = Counter()
     workload.wait_for_progress()
     for fault in choose_faults(faults, arguments, chance):
-        node_id = chance.choice(NODES)
+        node_id = chance.choice(list(cluster.nodes))
         print(f"{workload.now:7.1f}  {fault.__name__} {node_id}")
         fault(node_id)
         counts[fault.__name__] += 1
@@ -40,7 +41,7 @@ def break_cluster(cluster, workload, faults, arguments, chance):
             workload.wait_for_progress()
         else:
             time.sleep(chance.uniform(0.5, 3))
-        assert cluster.running.keys() == set(NODES), f"A node has exited. {cluster.errors()}"
+        assert cluster.running.keys() == cluster.nodes.keys(), f"A node has exited. {cluster.errors()}"
     cluster.wait_until_healthy()
     workload.wait_for_progress()
     print(f"{faults.kills} processes killed; {dict(counts)}")
@@ -50,7 +51,7 @@ def check_orders(cluster, workload, other_instances=0):
     orders = workload.finish(other_instances)
     cluster.wait_until_equal()
     cluster.wait_for_views(is_idle=True)
-    counts = [node.instances_started() - other_instances for node in cluster.nodes.values()]
+    counts = [count - other_instances for count in cluster.list_instance_counts()]
     outcomes = Counter(it.outcome for it in workload.history.operations)
     print(
         f"{outcomes[Outcome.DONE]} commands acknowledged, {outcomes[Outcome.UNKNOWN]} unknown, {len(orders)} instances"
@@ -65,8 +66,9 @@ def take_backup(cluster, number):
 
 def check_engine(cluster, workload, arguments, chance):
     """Yield the violations."""
+    kind = CellFaults if arguments.cells > 1 else Faults
     with workload.running():
-        break_cluster(cluster, workload, Faults(cluster, workload, chance), arguments, chance)
+        break_cluster(cluster, workload, kind(cluster, workload, chance), arguments, chance)
     yield from check_orders(cluster, workload)
 
 
@@ -111,13 +113,18 @@ def main():
     parser.add_argument("faults", nargs="*", help='these come first; "all" means each kind once')
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--kills", type=int, default=0)
+    parser.add_argument("--cells", type=int, default=1)
     parser.add_argument("--pause", type=float, default=0.1, help="the seconds between each client's calls")
     parser.add_argument("--pods", type=json.loads, help="a cluster on the testbed: the arguments of `Pods`, as JSON")
     parser.add_argument("--view", action="store_true", help="also check events, settings, deliveries and a restore")
     arguments = parser.parse_args()
     folder, violations = arguments.folder, []
     check = check_engine_and_view if arguments.view else check_engine
-    with Pods(folder, **arguments.pods) if arguments.pods else Machines(folder, checks_view=arguments.view) as cluster:
+    if arguments.pods:
+        cluster = Pods(folder, **arguments.pods)
+    else:
+        cluster = Machines(folder, checks_view=arguments.view, cells=arguments.cells)
+    with cluster:
         workload = Workload(cluster, arguments.seed, arguments.pause)
         try:
             violations.extend(check(cluster, workload, arguments, random.Random(arguments.seed)))

@@ -44,3 +44,10 @@ def test_random_faults_until_a_thousand_kills(tmp_path):
         "--kills",
         os.environ.get("KILLS") or "1000",
     )
+
+
+@pytest.mark.chaos
+@pytest.mark.timeout(4 * 3600)
+def test_random_faults_of_two_cells_until_two_hundred_kills(tmp_path):
+    options = "--seed", os.environ.get("SEED") or "1", "--kills", os.environ.get("KILLS") or "200"
+    run(tmp_path, "lose_cell", "cut_between_cells", "freeze_cell", "--cells=2", "--pause=0.3", *options)

@@ -46,6 +46,7 @@ class OtherCells:
     """Asks and answers the nodes of other cells. In a cluster of one cell, it stays empty.
 
     Attributes:
+        own_id: this node's id in the cluster.
         reports: the latest report of each node that has a link with this one, by its id in the cluster.
         leaders: the node that leads each partition of another cell, as far as this node reaches one.
         partitions: what those leaders report.
@@ -56,6 +57,7 @@ class OtherCells:
     describe: Callable[[], NodeReport]
 
     def __init__(self, layout: Layout) -> None:
+        self.own_id = layout.first_node + layout.node_id
         self.reports: dict[int, NodeReport] = {}
         self.leaders: dict[int, int] = {}
         self.partitions: dict[int, PartitionReport] = {}

@@ -22,13 +22,17 @@ if TYPE_CHECKING:
 
 OFFERS_TOPIC: Final = "job offers"
 ANSWERED_TOPIC: Final = "answered jobs"
-# A partition, and the deadlines of some of its activated jobs by their keys.
-AnsweredQuery: TypeAlias = tuple[int, dict[int, int]]
+# The asking node, a partition, and the deadlines of some of its activated jobs by their keys. The response says, for
+# each activation that is over, whether its worker has answered.
+AnsweredQuery: TypeAlias = tuple[int, int, dict[int, int]]
 
 _MIN_CHECK_SECONDS: Final = 0.05
 _MAX_CHECK_SECONDS: Final = 2.0
 _SECONDS_FOR_EACH_JOB: Final = 0.0001
 _ANSWER_SECONDS: Final = 10.0
+# A completion counts for this long after its deadline, unless another worker has had the job.
+_LATE_MS: Final = 60_000
+_CLOCK_MARGIN_MS: Final = 100
 
 _decode_offers = msgspec.msgpack.Decoder(tuple[int, int, dict[str, JobOffer]]).decode
 
@@ -57,7 +61,7 @@ class RemoteJobs:
         self._read_ms = read_ms
         self._offers: dict[int, dict[str, JobOffer]] = {}
         self._offered_at: dict[int, dict[str, float]] = {}
-        self._open: dict[int, dict[int, RemoteActivation]] = {}
+        self._tracked: dict[int, dict[int, RemoteActivation]] = {}
         self._last_activation_at = 0.0
         self._background = BackgroundTasks()
         cells.serve(OFFERS_TOPIC, self._hear)
@@ -79,17 +83,17 @@ class RemoteJobs:
         return time.monotonic() - self._offered_at[partition][job_type]
 
     def track(self, key: int, deadline: int) -> RemoteActivation:
-        """Return an activation that is kept up to date while it is open."""
+        """Return an activation that is kept up to date."""
         partition = partition_of_key(key)
-        if partition not in self._open:
-            self._open[partition] = {}
+        if partition not in self._tracked:
+            self._tracked[partition] = {}
             self._background.start(self._check_until_closed(partition))
-        if earlier := self._open[partition].get(key):
+        if earlier := self._tracked[partition].get(key):
             # A job comes again before its deadline if its worker has failed it.
-            earlier.is_answered = self._read_ms() < earlier.deadline
+            earlier.is_answered = self._read_ms() < earlier.deadline - _CLOCK_MARGIN_MS
             earlier.is_open = False
         activation = RemoteActivation(deadline)
-        self._open[partition][key] = activation
+        self._tracked[partition][key] = activation
         self._last_activation_at = time.monotonic()
         return activation
 
@@ -108,26 +112,27 @@ class RemoteJobs:
         return b""
 
     async def _check_until_closed(self, partition: int) -> None:
-        activations = self._open[partition]
+        activations = self._tracked[partition]
         while activations:
             # Jobs that take long, and many jobs, are checked less often.
             pause = (time.monotonic() - self._last_activation_at) / 4 + len(activations) * _SECONDS_FOR_EACH_JOB
             await asyncio.sleep(min(_MIN_CHECK_SECONDS + pause, _MAX_CHECK_SECONDS))
             asked = dict(activations)
-            answered = await self._list_answered(partition, asked)
+            outcomes = await self._ask_outcomes(partition, asked)
             now = self._read_ms()
             for key, activation in asked.items():
-                if activation.is_open and (key in answered or now >= activation.deadline):
+                activation.is_answered |= outcomes.get(key, False)
+                if key in outcomes or now >= activation.deadline:
                     activation.is_open = False
-                    activation.is_answered = key in answered
+                is_over = key in outcomes or now >= activation.deadline + _LATE_MS
+                if is_over and activations[key] is activation:
                     del activations[key]
-        del self._open[partition]
+        del self._tracked[partition]
 
-    async def _list_answered(self, partition: int, activations: dict[int, RemoteActivation]) -> set[int]:
-        query: AnsweredQuery = (partition, {key: activation.deadline for key, activation in activations.items()})
+    async def _ask_outcomes(self, partition: int, activations: dict[int, RemoteActivation]) -> dict[int, bool]:
+        deadlines = {key: activation.deadline for key, activation in activations.items()}
+        query = msgspec.msgpack.encode((self._cells.own_id, partition, deadlines))
         with suppress(NotLeader, Unavailable):
-            answer = await self._cells.ask_leader(
-                partition, ANSWERED_TOPIC, msgspec.msgpack.encode(query), _ANSWER_SECONDS
-            )
-            return msgspec.msgpack.decode(answer, type=set[int])
-        return set()
+            answer = await self._cells.ask_leader(partition, ANSWERED_TOPIC, query, _ANSWER_SECONDS)
+            return msgspec.msgpack.decode(answer, type=dict[int, bool])
+        return {}

@@ -32,6 +32,8 @@ class JobOffers:
     def __init__(self, node: Node) -> None:
         self._node = node
         self._offered: dict[int, dict[str, JobOffer]] = {}
+        # For each node and partition, the jobs of its last query. A row shows which worker had a job that has ended.
+        self._watched: dict[tuple[int, int], dict[int, Job]] = {}
         self._told_nodes: set[int] = set()
         self._timer: asyncio.TimerHandle | None = None
         self._recheck: asyncio.TimerHandle | None = None
@@ -42,7 +44,9 @@ class JobOffers:
 
     def _notice_change(self, replica: Replica) -> None:
         if not replica.partition.accepts_commands:
-            self._offered.pop(replica.id, None)
+            if self._offered.pop(replica.id, None) is not None:
+                # The rows would keep a state in memory that is loaded again.
+                self._watched.clear()
             return
         job_types = len(replica.state.ready_jobs)
         if self._timer is None and (job_types or self._offered.get(replica.id) != {}):
@@ -72,29 +76,35 @@ class JobOffers:
             may_change |= sum(not offer.is_surplus for offer in offers.values()) < len(replica.state.ready_jobs)
             if offers != self._offered.get(replica.id):
                 self._offered[replica.id] = offers
-                message = (node.layout.first_node + node.layout.node_id, replica.id, offers)
+                message = (node.cells.own_id, replica.id, offers)
                 node.cells.tell_all(OFFERS_TOPIC, msgspec.msgpack.encode(message))
         if may_change:
             self._recheck = asyncio.get_running_loop().call_later(_RECHECK_SECONDS, self._tell_changes)
 
     async def _list_answered(self, content: bytes) -> bytes:
-        partition, deadlines = msgspec.msgpack.decode(content, type=AnsweredQuery)
+        node_id, partition, deadlines = msgspec.msgpack.decode(content, type=AnsweredQuery)
         replica = self._node.replicas[partition]
         if not replica.partition.accepts_commands:
             raise NotLeader
         state = replica.state
         now = replica.partition.read_ms()
-        answered = []
+        earlier = self._watched.get((node_id, partition), {})
+        watched = {}
+        outcomes = {}
         for key, deadline in deadlines.items():
             job = state.waits.get(key)
-            if isinstance(job, Job):
-                has_changed = job.due != deadline
+            if not isinstance(job, Job):
+                if not state.pages.has(key):
+                    outcomes[key] = key not in earlier or earlier[key].due in (0, deadline)
+            elif job.due != deadline and now < deadline:
+                # The job has failed, or has got more time.
+                outcomes[key] = True
+            elif job.due not in (0, deadline):
+                outcomes[key] = False
             else:
-                has_changed = not state.pages.has(key)
-            # After the deadline, another worker may have had the job.
-            if has_changed and now < deadline:
-                answered.append(key)
-        return msgspec.msgpack.encode(answered)
+                watched[key] = job
+        self._watched[node_id, partition] = watched
+        return msgspec.msgpack.encode(outcomes)
 
 
 def _list_offers(replica: Replica, served: frozenset[int]) -> dict[str, JobOffer]:

@@ -37,7 +37,7 @@ class CellExchange:
     async def run(self) -> None:
         """Keep the links until this is cancelled. Raises `CannotRun`."""
         layout = self._node.layout
-        own = self._links[layout.first_node + layout.node_id]
+        own = self._links[self._node.cells.own_id]
         await keep_links(self._node.cells, own.for_listening, self._links[: layout.first_node], self._identity_file)
 
     async def _receive(self, content: bytes) -> bytes:

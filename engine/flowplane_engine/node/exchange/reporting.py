@@ -70,7 +70,7 @@ class CellReporter:
         return NodeReport(
             cell=layout.cell,
             # The load is rounded, so that an idle node's reports do not change.
-            member=replace(own, node_id=layout.first_node + own.node_id, load=round(own.load, 1)),
+            member=replace(own, node_id=node.cells.own_id, load=round(own.load, 1)),
             is_ready=(node.is_ready or bool(leads)) and not node.is_cut_off and node.state != "stopping",
             max_format=FORMAT,
             leads=leads,

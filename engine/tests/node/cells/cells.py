@@ -1,5 +1,10 @@
 """Runs a cluster of several cells as processes."""
 
+import json
+from uuid import uuid4
+
+from flowplane_engine.core.partitioning import partition_of_message
+from pyzeebe.proto import gateway_pb2 as pb
 from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster, ObservedCluster
 
@@ -26,6 +31,11 @@ class Cells(Cluster):
             addresses += [self.choose_address(option, node_id) for node_id in range(len(addresses), nodes)]
             self.layout += (option, ",".join(addresses[:nodes]))
 
+    def raise_partitions(self, partitions):
+        """Only a cluster of one cell can change the size of its cell."""
+        self.cell_size = partitions
+        self.set_cells(1)
+
     def choose_address(self, option, node_id):
         return self._reserve_address()
 
@@ -38,6 +48,13 @@ class Cells(Cluster):
             self.start(node_id, program=self._program)
         self.start(*range(len(earlier), cells * self.cell_nodes), program=self._program)
         self.wait_until_grown()
+
+    def create_on(self, partition, variables=None, process_id="process"):
+        """Start an instance on one of the first partitions, by an idempotency key that belongs to it."""
+        keys = iter(lambda: uuid4().hex, None)
+        key = next(it for it in keys if partition_of_message(it, self.message_partitions) == partition)
+        request = pb.CreateProcessInstanceRequest(bpmnProcessId=process_id, variables=json.dumps(variables or {}))
+        return self.call("CreateProcessInstance", request, metadata=[("idempotency-key", key)]).processInstanceKey
 
     def nodes_of(self, cell):
         return range((cell - 1) * self.cell_nodes, cell * self.cell_nodes)
@@ -77,6 +94,11 @@ class Cells(Cluster):
     def wait_for_views(self, *, is_idle=False):
         for cell in self.running_cells:
             self.cell(cell).wait_for_views(is_idle=is_idle)
+
+    def list_instance_counts(self):
+        """Return the cluster's number of started instances as the first node of each cell counts, and so on."""
+        counts = [node.instances_started() for node in self.nodes.values()]
+        return [sum(counts[place :: self.cell_nodes]) for place in range(self.cell_nodes)]
 
     def count_instances(self):
         return sum(self.cell(cell).count_instances() for cell in self.running_cells)

@@ -54,7 +54,7 @@ class Client:
 
         return sum(started for _, started in self.wait_until(agree)[0])
 
-    def call(self, method, request, node_id=None):
+    def call(self, method, request, node_id=None, metadata=()):
         """Call a node, or any running one, until the answer is not one that clients retry.
 
         `request` may be a function that makes one for each attempt.
@@ -65,7 +65,7 @@ class Client:
             try:
                 if nodes:
                     response = getattr(nodes[next(self._calls) % len(nodes)].gateway, method)(
-                        request() if callable(request) else request, timeout=100
+                        request() if callable(request) else request, timeout=100, metadata=metadata
                     )
                     return list(response) if method == "ActivateJobs" else response
             except grpc.RpcError as error:

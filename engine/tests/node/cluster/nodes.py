@@ -24,6 +24,10 @@ class ObservedCluster(Client):
         node = self.nodes[min(self.running) if node_id is None else node_id]
         return {partition["id"]: partition["leader"] for partition in node.status()["partitions"]}
 
+    def list_instance_counts(self):
+        """Return the number of started instances as each node counts them."""
+        return [node.instances_started() for node in self.nodes.values()]
+
     def wait_until_healthy(self):
         """Wait until all running nodes serve and agree on evenly spread leaders, and return these."""
 

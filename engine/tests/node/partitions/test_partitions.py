@@ -19,6 +19,7 @@ backlogs.MESSAGES_AT_ONCE = 1
 main()
 """
 SERVERS = ["--log-servers", "a:1, b:1, c:1", "--log-routes", "a:2,b:2,c:2"]
+CELLS = ["--cells", "2", "--partitions", "2", "--cell-links", "a:3,b:3"]
 
 
 @pytest.fixture
@@ -143,6 +144,13 @@ def test_a_pod_takes_its_id_from_its_name():
         (["--log-servers", "0.0.0.0:1"], "other nodes cannot connect"),
         (["--log-servers", 'a":1'], "other nodes cannot connect"),
         (SERVERS, "FLOWPLANE_ENGINE_CLUSTER_SECRET"),
+        (CELLS, "FLOWPLANE_ENGINE_CLUSTER_SECRET"),
+        (CELLS[:4], "one address for each of the cluster's 2 nodes"),
+        (CELLS[2:], "needs --cells"),
+        ([*CELLS, "--partitions", "3"], "a multiple of --cells"),
+        ([*CELLS, "--node-id", "2"], "from 0 to 1"),
+        ([*CELLS, "--cell-links", "a:3,a:3"], "must differ"),
+        ([*CELLS, *SERVERS], "3 or 5 log servers for each cell"),
     ],
 )
 def test_a_wrong_layout(options, words, capsys):

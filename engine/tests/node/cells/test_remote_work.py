@@ -1,0 +1,75 @@
+"""What protects workers and instances within a cell also does so across cells."""
+
+import time
+
+import pytest
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.core.partitions import key_at
+from tests.languages.bpmn.build import boundary, condition, end, message, process, service_task, start
+from tests.node.cells.cells import Cells
+
+pytestmark = pytest.mark.faults
+
+TINY_PORTIONS = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.core.waits import backlogs
+backlogs.MESSAGES_AT_ONCE = 1
+main()
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with Cells(tmp_path_factory.mktemp("cells"), program=("-c", TINY_PORTIONS)) as cluster:
+        yield cluster
+
+
+def open_stream(cluster, name, timeout_ms):
+    """Deploy a process with a job of its name, and wait for those jobs in the first cell."""
+    cluster.deploy(process(start(), service_task("work", name), end(), process_id=name))
+    request = pb.StreamActivatedJobsRequest(type=name, worker=name, timeout=timeout_ms)
+    return cluster.nodes[0].gateway.StreamActivatedJobs(request, timeout=150)
+
+
+def test_a_hanging_stream_gets_only_trials_from_another_cell_until_it_completes_one(cluster):
+    cluster.deploy(process(start(), service_task("work", "hanging"), end(), process_id="hanging"))
+    instances = {cluster.create_on(2, process_id="hanging") for _ in range(20)}
+    stream = open_stream(cluster, "hanging", 5000)
+    assert {next(stream).processInstanceKey for _ in instances} == instances
+
+    trial = next(stream)
+    time.sleep(1)
+    assert len(cluster.poll("hanging", wait_ms=60_000, node_id=1)) > 1
+
+    # Trials alone would take minutes for these. The stream's own node sees none of the completions.
+    cluster.complete(trial, node_id=1)
+    later = {cluster.create_on(2, process_id="hanging") for _ in range(30)}
+    while later:
+        job = next(stream)
+        later.discard(job.processInstanceKey)
+        cluster.complete(job, node_id=1)
+    stream.cancel()
+
+
+def test_late_completions_of_another_cells_jobs_count(cluster):
+    stream = open_stream(cluster, "slow", 300)
+    # Trials alone would take minutes for these.
+    for _ in range(25):
+        key = cluster.create_on(2, process_id="slow")
+        job = next(it for it in stream if it.processInstanceKey == key)
+        time.sleep(0.35)
+        assert cluster.complete(job)
+    stream.cancel()
+
+
+def test_a_backlog_of_messages_reaches_another_cell_without_further_commands(cluster):
+    each = boundary("each", "wait", message("paid", "=order"), interrupting=False)
+    done = boundary("done", "wait", condition("=is_last"))
+    cluster.deploy(process(start(), service_task("wait"), [each], [done, service_task("all-paid")]))
+    order = key_at(1, 2)
+    for is_last in [False] * 20 + [True]:
+        cluster.publish("paid", order, {"is_last": is_last})
+
+    key = cluster.create_on(2, {"order": order, "is_last": False})
+
+    assert list(cluster.wait_for_jobs("all-paid", [key])) == [key]
