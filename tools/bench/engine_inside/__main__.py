@@ -19,6 +19,8 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from tools.bench.engine_inside.cells.capacity import measure_derived, measure_observed
+from tools.bench.engine_inside.cells.latency import measure_latency
 from tools.bench.engine_inside.cluster import measure_cluster
 from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.engine_inside.for_tests import measure_test_engine
@@ -72,6 +74,9 @@ PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "test-engine": measure_test_engine,
     "scaling": measure_scaling,
     "quota": measure_quota,
+    "cells": measure_derived,
+    "cell-quota": measure_observed,
+    "latency": measure_latency,
     "hot-path": measure_hot_path,
     "small": measure_small,
     "large": measure_large,

@@ -33,7 +33,7 @@ async def run_callers(
 
     Together they start at most `rate` instances a second.
     """
-    request = _make_start(process_id, VARIABLES)
+    request = make_start(process_id, VARIABLES)
     durations: list[float] = []
     next_start = time.perf_counter()
     end = next_start + seconds
@@ -55,14 +55,15 @@ async def run_callers(
     return durations
 
 
-def _make_start(process_id: str, variables: str) -> Any:
+def make_start(process_id: str, variables: str) -> Any:
+    """Return a request that starts an instance and waits for its result."""
     start = messages.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=variables)
     return messages.CreateProcessInstanceWithResultRequest(request=start, requestTimeout=RESULT_TIMEOUT_MS)
 
 
 async def _run_with_message(client: Client, process_id: str) -> None:
     key = uuid.uuid4().hex
-    result = client.call("CreateProcessInstanceWithResult", _make_start(process_id, VARIABLES.replace(ORDER_ID, key)))
+    result = client.call("CreateProcessInstanceWithResult", make_start(process_id, VARIABLES.replace(ORDER_ID, key)))
     message = messages.PublishMessageRequest(name=MESSAGE, correlationKey=key, timeToLive=RESULT_TIMEOUT_MS)
     await client.call("PublishMessage", message)
     await result

@@ -18,13 +18,18 @@ LOG_SERVERS = 3
 
 
 @contextmanager
-def running_cluster(template: RunningNode, size: int, partitions: int, *options: str) -> Iterator[list[RunningNode]]:
+def running_cluster(
+    template: RunningNode, size: int, partitions: int, *options: str, cells: int = 1
+) -> Iterator[list[RunningNode]]:
     """Yield new nodes with the template's program and credentials, once the leaders have spread over them."""
     program = [*template.program, "--partitions", str(partitions), *options]
     if size > 1:
         os.environ.setdefault("FLOWPLANE_ENGINE_CLUSTER_SECRET", secrets.token_hex(32))
+    if cells > 1:
+        program += "--cells", str(cells), "--cell-links", _list_free_addresses(size)
+    if size > cells:
         for option in ("--log-servers", "--log-routes"):
-            program += option, ",".join(f"127.0.0.1:{free_port()}" for _ in range(LOG_SERVERS))
+            program += option, _list_free_addresses(cells * LOG_SERVERS)
     with ExitStack() as stack:
         nodes = []
         for node_id in range(size):
@@ -37,8 +42,24 @@ def running_cluster(template: RunningNode, size: int, partitions: int, *options:
             stack.callback(node.kill_with_log_server)
         for node in nodes:
             node.wait_until_ready()
-        _wait_for_leaders(nodes[0], min(size, partitions))
+        for node in nodes[:: size // cells]:
+            _wait_for_leaders(node, min(size, partitions) // cells)
+        if cells > 1:
+            _wait_for_cells(nodes, partitions)
         yield nodes
+
+
+def _list_free_addresses(count: int) -> str:
+    return ",".join(f"127.0.0.1:{free_port()}" for _ in range(count))
+
+
+def _wait_for_cells(nodes: list[RunningNode], partitions: int) -> None:
+    deadline = time.monotonic() + START_SECONDS
+    for node in nodes:
+        while (status := node.read_status())["unreachable_cells"] or status["open_partitions"] < partitions:
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"The cells have not formed one cluster: {status}")
+            time.sleep(0.2)
 
 
 def _wait_for_leaders(node: RunningNode, count: int) -> None:

@@ -1,0 +1,1 @@
+"""How a cluster scales with its cells, and one caller's latency."""
