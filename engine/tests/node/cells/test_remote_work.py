@@ -2,6 +2,7 @@
 
 import time
 
+import httpx
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.core.partitions import key_at
@@ -73,3 +74,21 @@ def test_a_backlog_of_messages_reaches_another_cell_without_further_commands(clu
     key = cluster.create_on(2, {"order": order, "is_last": False})
 
     assert list(cluster.wait_for_jobs("all-paid", [key])) == [key]
+
+
+def test_a_stopped_instance_gets_no_further_backlog_from_another_cell(cluster):
+    each = boundary("each", "wait", message("large", "=order"), interrupting=False)
+    keep = service_task("keep", inputs={"copy": "=text"})
+    cluster.deploy(process(start(), service_task("wait"), [each, keep], process_id="growing"))
+    limits = f"http://127.0.0.1:{cluster.nodes[0].port}/view/v1/limits"
+    httpx.patch(limits, json={"instance_megabytes": 1}, trust_env=False, timeout=60).raise_for_status()
+    order = key_at(1, 2, skip=1)
+    for _ in range(20):
+        cluster.publish("large", order, {"text": "x" * 300_000})
+    before = cluster.nodes[1].status()["position"]
+
+    cluster.create_on(2, {"order": order}, "growing")
+    cluster.wait_until_idle()
+
+    # Each message takes a record of its own, and four of them exceed the limit.
+    assert 2 < cluster.nodes[1].status()["position"] - before < 15
