@@ -16,6 +16,7 @@ from flowplane_engine.protocol.entries import Mark, ReadEntries, Replica, WriteE
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
 from flowplane_engine.protocol.losses import Loss
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.storage.log.client import LogAccess
 from flowplane_engine.storage.log.heads import Head
@@ -266,6 +267,13 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     cell: int = 0
     # The time of the view that asks for this cell's part of an answer, or 0 if the whole answer is wanted.
     merged_at: int = 0
+    # A request with a `rest_route` does not wait until the history has all acknowledged commands.
+    may_lag: bool = False
+
+    @property
+    def needs_latest(self) -> bool:
+        """Whether the answer must cover all acknowledged commands."""
+        return bool(self.rest_route) and not self.may_lag
 
     @property
     def rest_name(self) -> str:
@@ -325,6 +333,11 @@ class Response(msgspec.Struct):
     etag: str = ""
     is_packed: bool = False
     is_replay: bool = False
+
+    @classmethod
+    def of_refusal(cls, refusal: Refused) -> Response:
+        """Return the response that passes a refusal on."""
+        return cls(refusal.status, detail=refusal.detail, title=refusal.title)
 
 
 encode = msgspec.msgpack.Encoder().encode

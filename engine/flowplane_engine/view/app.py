@@ -34,12 +34,14 @@ from flowplane_engine.view.settings.retention import Retention
 from flowplane_engine.view.settings.store import SettingsStore
 from flowplane_engine.view.sources.dependencies import Dependencies
 from flowplane_engine.view.sources.sources import Sources
+from flowplane_engine.view.stalls.all_cells import ClusterStalls
 from flowplane_engine.view.stalls.early_deletions import find_early_deletions
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.holds import Holds
 from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
 from flowplane_engine.view.stalls.own_lag import find_own_lag
 from flowplane_engine.view.stalls.ranking import rank
+from flowplane_engine.view.stalls.shared_rows import SharedRows
 from flowplane_engine.view.stalls.shortages import Shortages
 from flowplane_engine.view.tasks.counters import TaskCounters
 from flowplane_engine.view.tasks.options import ChosenColumns
@@ -85,12 +87,14 @@ class View:
         self.events = EventStore(self.follower, settings)
         self.event_follower = EventFollower(self.events, self.follower, database)
         self.follower.others.append(self.event_follower.follow)
-        holds = Holds(database)
+        shared = SharedRows(database, self.cells)
+        holds = Holds(shared)
         self._shortages = Shortages()
         self.performance = PerformanceTracker(database, self.follower, store)
         self.stalls = StallFinder(
-            database, lambda stalls: holds.explain(stalls, self.follower.progress), self.performance.find_stalls
+            shared, lambda stalls: holds.explain(stalls, self.follower.progress), self.performance.find_stalls
         )
+        self.all_stalls = ClusterStalls(self.stalls, self.follower, self.cells, self.find_stalls)
         self.retention = Retention(store)
         self.key_variables = store.open(Section.BUSINESS_KEYS, KeyVariable)
         self.erasures = Erasures(
@@ -126,7 +130,7 @@ class View:
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.task_counters = TaskCounters(database)
         self.comparisons = Comparisons(store)
-        self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
+        self.alerts = Alerts(database, self.follower, settings, store, self.all_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
 
     @property
@@ -148,7 +152,7 @@ class View:
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
-        """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
+        """Return what is stuck in this cell at this time, the most urgent first. Without one, only what lags."""
         if self.follower.state is ViewState.NO_SPACE and not self.follower.as_of:
             # The view has started paused, so every wait in its tables may have ended long ago.
             now = None

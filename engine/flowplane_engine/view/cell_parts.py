@@ -11,6 +11,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.view.history.follower import ViewState
 from flowplane_engine.view.node_client.cells import read_content
+from flowplane_engine.view.queries.gaps import with_missing_cells
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.messages import Response
@@ -50,6 +51,4 @@ class CellParts:
         gaps = {tuple(gap.values()): gap for view in views for gap in view.get("gaps", ())}
         if gaps:
             freshness["gaps"] = sorted(gaps.values(), key=lambda it: (it["since_at"] is not None, it["since_at"]))
-        if self.missing:
-            freshness["missing_cells"] = self.missing
-        return freshness
+        return with_missing_cells(freshness, self.missing)

@@ -30,7 +30,7 @@ from flowplane_engine.view.actions.manual.repeats import ReplayedResult
 from flowplane_engine.view.cell_parts import CellParts
 from flowplane_engine.view.events.file import LaterFormat
 from flowplane_engine.view.history.tables.database import is_damage
-from flowplane_engine.view.queries.gaps import with_gaps
+from flowplane_engine.view.queries.gaps import PartialResult, with_gaps, with_missing_cells
 from flowplane_engine.view.queries.listing import ListedPage
 from flowplane_engine.view.queries.request import FeatureRequest, not_found
 from flowplane_engine.view.routes import REST_ROUTES, VIEW_TABLE
@@ -46,8 +46,8 @@ logger = logging.getLogger(__name__)
 
 # The view reads no log and answers nobody else meanwhile.
 _MAX_SECONDS: Final = 3.0
-# The wait for a silent cell ends this long before a request's deadline.
-_MERGE_SECONDS: Final = 1.0
+# The wait for a silent cell ends this long before a request's deadline. Some merges ask the others once more.
+_MERGE_SECONDS: Final = 2.0
 _STEPS_BETWEEN_CHECKS: Final = 100_000
 # Nodes pass an answer on in one message.
 _MAX_BYTES: Final = 6 * 1024 * 1024
@@ -209,7 +209,10 @@ def _describe_result(view: View, call: ClientRequest, result: Any) -> Response:
         return _describe_rest_result(result)
     if call.merged_at and isinstance(result, ListedPage):
         result = result | {"order": result.order}
-    return _describe_view_result(result or {}, with_gaps(view.database, _describe_freshness(view)))
+    freshness = with_gaps(view.database, _describe_freshness(view))
+    if isinstance(result, PartialResult):
+        freshness = with_missing_cells(freshness, result.missing_cells)
+    return _describe_view_result(result or {}, freshness)
 
 
 def _describe_view_result(result: Json, freshness: Freshness) -> Response:
@@ -222,7 +225,7 @@ def _describe_error(error: Exception) -> Response:
     if is_damage(error):
         raise error
     if isinstance(error, Refused):
-        return Response(error.status, detail=str(error), title=error.title)
+        return Response.of_refusal(error)
     if isinstance(error, LaterFormat):
         detail = "A later release has written this cluster's events. They are kept. Upgrade the cluster to use them."
         return Response(HTTPStatus.CONFLICT, detail=detail, title="INVALID_STATE")

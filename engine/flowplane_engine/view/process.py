@@ -237,7 +237,7 @@ class ViewProcess:
         await self._is_active.wait()
         view = await self._started
         # A test must never read an old state, whatever its clock says.
-        if request.rest_route or self._settings.is_test:
+        if request.needs_latest or self._settings.is_test:
             seconds = 0 if view.follower.state is ViewState.NO_SPACE else request.deadline - time.monotonic()
             try:
                 async with asyncio.timeout(seconds):

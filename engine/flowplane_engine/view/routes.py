@@ -30,6 +30,7 @@ from flowplane_engine.view.queries import (
     overview,
     processes,
     resources,
+    stall_list,
     variable_names,
     waits,
 )
@@ -61,8 +62,11 @@ if TYPE_CHECKING:
     from flowplane_engine.view.queries.request import FeatureRequest
 
 _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
+    stall_list.route,
+    stall_list.cell_route,
     overview.route,
     processes.route,
+    processes.cell_route,
     performance.route,
     diagram.route,
     resources.route,
@@ -80,6 +84,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     task_changes.route,
     task_forms.route,
     attachments.route,
+    attachments.cell_route,
     events.route,
     repairs.route,
     starts.route,

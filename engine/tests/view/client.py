@@ -17,15 +17,18 @@ class ViewClient(Rest):
 
     def ask(self, path, **parameters):
         """Return an answer that shows everything that the view's node had before."""
-        wait_until(lambda: self._ask_once("repairs"))
+        wait_until(lambda: self._ask_once("alerts"))
         return wait_until(lambda: self._ask_once(path, **parameters))
 
     def keys(self, path="instances", **parameters):
         return [item["key"] for item in self.ask(path, **parameters)["items"]]
 
-    def _ask_once(self, path, **parameters):
+    def _ask_once(self, path, missing_cells=None, **parameters):
         response = self.request("GET", path, **parameters)
-        return response.status_code != 503 and result_of(response)["view"]["age_ms"] == 0 and response.json()
+        if response.status_code == 503:
+            return None
+        freshness = result_of(response)["view"]
+        return freshness["age_ms"] == 0 and freshness.get("missing_cells") == missing_cells and response.json()
 
 
 def find_view(node):

@@ -115,6 +115,7 @@ class RestService:
         route = found.route
         keys = tuple(map(_read_key, found.keys))
         route.check_scopes(scopes)
+        route.check_cells(self._topology.layout.cells)
         parameters = {}
         if query := head.target.partition("?")[2]:
             parameters = read_parameters(query, (*COMMON_PARAMETERS, *route.parameters))

@@ -91,6 +91,7 @@ class ControlRoutes:
             request = GatewayRequest(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
             since = request.node.clock.read_ms()
             try:
+                found.check_cells(request.node.layout.cells)
                 result = await found.run(request)
             except Exception as error:  # noqa: BLE001 - the client always gets a response
                 return describe_refusal(describe_error(error, found.path), head.target)

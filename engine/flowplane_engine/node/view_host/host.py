@@ -24,12 +24,14 @@ from flowplane_engine.protocol.messages import ClientRequest, InboundRequest, Pr
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Fitness
 from flowplane_engine.protocol.sender_keys import KeyDigests, ReadSenderKeys
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.view_host.cell_relay import CellRelay
     from flowplane_engine.node.view_host.view_election import Election
 
 _MAX_REQUESTS: Final = 32
@@ -54,15 +56,19 @@ class ViewHost:
             node.tracing.follow(None)
         if keeper.is_here:
             node.serve_view = self._serve_peer
+        self._relay: CellRelay | None = None
+        if has_view and node.layout.cells > 1:
+            # Import lazily to save memory in a cluster of one cell.
+            from flowplane_engine.node.view_host import cell_relay  # noqa: PLC0415
+
+            self._relay = cell_relay.CellRelay(node, keeper.child.map_cells, self._answer, self._read_attention)
+        keeper.child.ask_cell = self._ask_for_view
 
     def describe(self) -> dict[str, Any]:
         """Return the view's part of the node's status."""
         election = self._keeper.look_around()
         child = self._keeper.child
         active = election.active if self._has_view else None
-        attention = None
-        if active in election.views:
-            attention = election.views[active].attention
         losses = None
         # Only the active view counts, because clients read its history.
         if child.is_active:
@@ -71,7 +77,7 @@ class ViewHost:
             "view": self._keeper.state,
             "view_node": None if active is None else self._node.layout.first_node + active,
             "unviewed_records": child.unviewed_records if child.is_running else 0,
-            "attention": attention,
+            "attention": self._read_attention(),
             "history_losses": losses,
         }
 
@@ -80,6 +86,8 @@ class ViewHost:
         if not self._has_view:
             raise Refused(messages.NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
         call.token_version = self._token_version
+        if self._relay is not None:
+            return await self._relay.ask(call, 2 * RESPONSE_SECONDS + 1)
         try:
             return await self._answer(call)
         except _NO_RESPONSE:
@@ -138,7 +146,26 @@ class ViewHost:
         if self._has_view:
             await asyncio.gather(self._report_presence(), self._keeper.run())
 
+    def _read_attention(self) -> int | None:
+        if self._relay is not None and self._node.layout.cell != FIRST_CELL:
+            return self._relay.first_cells_attention
+        election = self._keeper.look_around()
+        if self._has_view and election.active in election.views:
+            return election.views[election.active].attention
+        return None
+
+    async def _ask_for_view(self, asked: messages.AskCell) -> Response:
+        try:
+            if self._relay is not None:
+                return await self._relay.ask(asked.request, asked.seconds)
+            return await self.request(asked.request)
+        except Refused as refusal:
+            return Response.of_refusal(refusal)
+
     async def _answer(self, call: ClientRequest) -> Response:
+        if call.cell:
+            # The request behind this one has a place already. Two full cells would otherwise wait for each other.
+            return messages.read_response(await self._ask_active(call))
         if call.rest_route:
             # An application's bursts wait in a queue of their own, so that they do not block the console.
             async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
@@ -224,6 +251,9 @@ class ViewHost:
             if workers := self.presence.take():
                 for node_id in range(self._node.layout.replicas):
                     telling.start(self._tell(node_id, Presence(workers)))
+            # A worker at any node gets the jobs of all cells.
+            if self._relay is not None and (elsewhere := self._relay.exchange_workers(workers)):
+                telling.start(self._tell(self._node.layout.node_id, Presence(elsewhere)))
 
     async def _tell(self, node_id: int, presence: Presence) -> None:
         with suppress(*_NO_RESPONSE):

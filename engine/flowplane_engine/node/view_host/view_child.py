@@ -19,6 +19,7 @@ from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.protocol import messages
+from flowplane_engine.protocol.cells import CellMap
 from flowplane_engine.protocol.connectors import ReadModels
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import (
@@ -34,12 +35,13 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.storage.backup_location import Source
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.process_use import count_child
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.core.records.requests import ClusterVariable
     from flowplane_engine.node.backup.erasures import ErasureCopy
@@ -97,7 +99,10 @@ class ViewChild:
         stored: its last report.
         is_active: it is the active view. It becomes a standby again only when its process ends.
         borrowed_bytes: disk space that a checkpoint takes for a moment. The view must not delete history for it.
+        ask_cell: passes its request on to another cell's view.
     """
+
+    ask_cell: Callable[[messages.AskCell], Awaitable[Response]]
 
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
@@ -116,6 +121,7 @@ class ViewChild:
         self._process: ChildProcess | None = None
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
+        self._knows_cells = False
         self._asked_at: float | None = None
         self._reached_limits = ReachedLimits()
         self._sent_variables: list[ClusterVariable] | None = None
@@ -140,11 +146,18 @@ class ViewChild:
             max(replica.log.last_position - positions.get(replica.id, 0), 0) for replica in self._node.replicas.values()
         )
 
+    def map_cells(self) -> CellMap:
+        """Return the cluster's cells. Until the node has read its logs, each one of its settings may have data."""
+        layout = self._node.layout
+        self._knows_cells |= self._node.is_ready
+        cells = self._node.list_cells() if self._knows_cells else range(FIRST_CELL, layout.cells + 1)
+        return CellMap(layout.cell, tuple(cells), layout.cell_size, layout.first_node)
+
     async def call(
         self, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys, deadline: float
     ) -> bytes:
         """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
-        if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.rest_route):
+        if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.needs_latest):
             await self._wait_for_acknowledged()
         while (channel := self._channel) is None:
             await self._is_connected.wait()
@@ -249,6 +262,8 @@ class ViewChild:
             case messages.ReadProgress():
                 await self._wait_for_acknowledged()
                 return messages.encode(self._describe_progress())
+            case messages.AskCell():
+                return messages.encode(await self.ask_cell(request))
             case ReadModels():
                 return messages.encode(read_models(self._node, request))
             case AppendEvents():
@@ -289,6 +304,7 @@ class ViewChild:
             for key in state.stopped:
                 progress.stopped[key] = state.instances[key].element.id
         progress.events = self._services.events.head
+        progress.cells = self.map_cells()
         progress.is_active = self.is_active
         progress.has_current_standby = self.has_current_standby
         progress.missing_nodes = node.list_missing_nodes()

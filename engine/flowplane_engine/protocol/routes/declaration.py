@@ -39,6 +39,7 @@ class Since(NamedTuple):
 FIRST_REST: Final = Since("1.3.0")
 FIRST_SEARCHES: Final = Since("1.7.0")
 FIRST_CAMUNDA7: Final = Since("1.8.0")
+FIRST_CELLS: Final = Since("1.8.0")
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")

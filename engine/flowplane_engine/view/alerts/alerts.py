@@ -17,6 +17,7 @@ from flowplane_engine.view.alerts.unreplicated import UnreplicatedAlerts
 from flowplane_engine.view.destinations.base.channel import Channel, Reporter
 from flowplane_engine.view.destinations.registry import CHANNELS
 from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.stalls.all_cells import ClusterStalls
 
 if TYPE_CHECKING:
     import sqlite3
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
 _MAX_INTERVAL_SECONDS: Final = 10.0
 _LOOKS_PER_DELAY: Final = 4
 _DELETION_SECONDS: Final = 3600.0
+_REPORT_SECONDS: Final = 9.0
 _CLOSING_SECONDS: Final = 30.0
 # Messages are replicated before their alerts, and sent after both. If a view has died in between, this one opens or
 # closes the alert itself, with other ids. An old alert may be forgotten, but then its end has been announced.
@@ -51,12 +53,12 @@ class Alerts:
         follower: Follower,
         settings: ViewSettings,
         store: SettingsStore,
-        find_stalls: Callable[[int | None], list[Stall]],
+        stalls: ClusterStalls,
         list_unevaluated: Callable[[], list[str]],
     ) -> None:
         """`list_unevaluated` returns the monitors that cannot tell now which cases are stuck."""
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
-        self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
+        self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated, stalls.shared)
         self.deliveries = Deliveries(database, settings.networks, Reporter(settings.cluster, settings.console_url))
         self._unreplicated = UnreplicatedAlerts(database, store, self.evaluator, self.deliveries)
         self.deliveries.admit_unreplicated = self._unreplicated.admit
@@ -64,7 +66,7 @@ class Alerts:
         self._is_running = False
         self._database = database
         self._follower = follower
-        self._find_stalls = find_stalls
+        self._stalls = stalls
         self._delivery_tasks: dict[str, asyncio.Task[None]] = {}
         self._have_changed = asyncio.Event()
         self.reload()
@@ -134,15 +136,37 @@ class Alerts:
             await asyncio.sleep(_CLOSING_SECONDS)
 
     async def _evaluate(self) -> None:
-        follower = self._follower
         while True:
             await asyncio.sleep(self._interval_seconds)
-            is_complete = follower.progress.is_current and follower.is_complete
-            stalls = self._find_stalls(follower.as_of if is_complete else None)
-            if not self._is_running:
-                self.evaluator.observe(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
-                continue
-            self.update(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
+            await self.look(time.monotonic(), is_active=self._is_running)
+
+    async def look(self, seconds: float, *, is_active: bool) -> None:
+        """Search for stalls once. Only the active view of the first cell opens and closes alerts."""
+        cells = self._stalls.cells
+        as_of = self._stalls.complete_at
+        is_complete = as_of is not None
+        if not cells.are_several:
+            stalls = self._stalls.find_own(as_of)
+        elif cells.is_first:
+            erasures = self._stalls.shared.forget_count
+            own = await self._stalls.report(as_of, renews=True)
+            others = await self._stalls.ask_others(_REPORT_SECONDS)
+            if erasures != self._stalls.shared.forget_count:
+                # A report may quote what an erasure has removed from the alerts meanwhile.
+                return
+            stalls = self._stalls.merge([own, *others])
+            is_complete = own.is_complete
+            self.evaluator.lacks_cells = sum(it.is_complete for it in others) < len(cells.others)
+            self.evaluator.other_rebuilds = self._stalls.other_rebuilds
+        else:
+            if is_active:
+                await self._stalls.report(as_of, renews=True)
+            return
+        now = self._follower.progress.now
+        if is_active:
+            self.update(stalls, now, seconds, is_complete=is_complete)
+        else:
+            self.evaluator.observe(stalls, now, seconds, is_complete=is_complete)
 
     def update(self, stalls: list[Stall], now: int, seconds: float, *, is_complete: bool) -> None:
         """Open and close alerts, and queue their messages. The arguments are those of `Evaluator.evaluate`."""

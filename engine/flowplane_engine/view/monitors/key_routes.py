@@ -18,7 +18,12 @@ from flowplane_engine.view.monitors.definition import clean_event_key
 from flowplane_engine.view.monitors.event_steps import compile_patterns, locate_key
 from flowplane_engine.view.queries.business_keys import read_key
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
-from flowplane_engine.view.queries.variable_names import FIRST_BUSINESS_KEYS, find_latest
+from flowplane_engine.view.queries.variable_names import (
+    FIRST_BUSINESS_KEYS,
+    add_start_times,
+    find_latest,
+    sort_by_start,
+)
 from flowplane_engine.view.settings.store import Entries
 
 # A search has a query for each, and SQLite joins at most 500.
@@ -110,7 +115,16 @@ def _find_choice(request: _Request) -> str:
     return ""
 
 
-@route("GET", "key-samples", needs=Scope.READ_VARIABLES)
+def _merge_samples(request: _Request, parts: list[KeySamples]) -> KeySamples:
+    samples = [item for part in parts for item in part["items"]]
+    of_instances = sort_by_start(it for it in samples if it["instance_key"])
+    items = []
+    for process_id in request.read_query(KeySampleQuery).processes:
+        items += [it for it in of_instances if it["origin"] == process_id][:_SAMPLES]
+    return {"items": items + [it for it in samples if not it["instance_key"]]}
+
+
+@route("GET", "key-samples", needs=Scope.READ_VARIABLES, merge=_merge_samples)
 def list_key_samples(request: _Request, query: KeySampleQuery) -> KeySamples:
     """Preview the business keys of a process or a monitor."""
     with refusing_invalid():
@@ -121,6 +135,8 @@ def list_key_samples(request: _Request, query: KeySampleQuery) -> KeySamples:
         for process_id in (query.processes if path else ())
         for key in find_latest(request.database, process_id, _SAMPLES)
     ]
+    if request.is_part:
+        add_start_times(request, items)
     if (query.event_types or query.event_sources) and not request.view.events.is_unused:
         items += islice(_sample_events(request.view.events, query, event_key), 4 * _SAMPLES)
     return {"items": items}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import zlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 from urllib.parse import quote
 
 import msgspec
@@ -17,6 +17,7 @@ from flowplane_engine.protocol.refusals import Refused
 if TYPE_CHECKING:
     from flowplane_engine.protocol.cells import CellMap
 
+_Result = TypeVar("_Result")
 SendToCell: TypeAlias = Callable[[AskCell], Awaitable[Response]]
 
 # A handler that has waited this long can still answer its own client.
@@ -81,6 +82,18 @@ class CellViews:
         others = self.others
         contents = await asyncio.gather(*(self.call(cell, route, body, name, changes=changes) for cell in others))
         return dict(zip(others, contents, strict=True))
+
+    async def collect(
+        self, cells: Sequence[int], route: str, body: object, kind: type[_Result], seconds: float = _SECONDS
+    ) -> dict[int, _Result]:
+        """Read an internal route in some cells, also if their views lag. The result lacks the cells that fail."""
+        request = ClientRequest("GET", REST_TARGET, msgspec.json.encode(body), None, rest_route=route, may_lag=True)
+        responses = await asyncio.gather(*(self.ask(cell, request, seconds) for cell in cells))
+        return {
+            cell: msgspec.json.decode(read_content(response), type=kind)
+            for cell, response in zip(cells, responses, strict=True)
+            if response.status == HTTPStatus.OK
+        }
 
 
 def read_content(response: Response) -> bytes:

@@ -11,12 +11,12 @@ from flowplane_engine.view.history.sums.histogram import Histogram, find_bucket,
 from flowplane_engine.view.history.sums.store import Sums, read_sums
 from flowplane_engine.view.history.sums.summing import IS_SHOWN_STEP, MAX_SLOWEST
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.performance.schemas import SlowInstance
 
 if TYPE_CHECKING:
     import sqlite3
 
     from flowplane_engine.view.history.sums.periods import Period
-    from flowplane_engine.view.performance.schemas import SlowInstance
     from flowplane_engine.view.performance.tracker import ProcessSettings
 
 _Key = TypeVar("_Key")

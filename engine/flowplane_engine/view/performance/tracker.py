@@ -12,7 +12,7 @@ from flowplane_engine.support.times import describe_duration
 from flowplane_engine.view.history.follower import MIN_SPARE_BYTES
 from flowplane_engine.view.history.sums.summing import sum_next
 from flowplane_engine.view.performance.splits import add_instances, finish_rebuild, follow_choices, split_earlier
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -26,6 +26,7 @@ DEFAULT_WARNING_PERCENT = 80
 _TRANSACTIONS_BEFORE_REBUILD = 20
 _STARTED_BETWEEN = "process_id = ? AND state = 'active' AND started_at >= ? AND started_at < ?"
 _INSTANCES = "(SELECT key, key AS instance, process_id, state, started_at FROM instances)"
+_COUNT_WORDS = CountWords("1 running instance has", "{:,} running instances have")
 _ADVICE = "Look at the process’s performance to see at which step its instances wait."
 
 
@@ -94,8 +95,7 @@ class PerformanceTracker:
                 held = Tokens(_INSTANCES, "key", "started_at", _STARTED_BETWEEN, (settings.id, earliest, now - age))
                 count, first = held.summarize(self._database)
                 if count:
-                    verb = "has" if count == 1 else "have"
-                    explanation = f"{count_of(count, 'running instance')} {verb} used more than {limit}."
+                    explanation = f"{_COUNT_WORDS.write(count)} used more than {limit}."
                     place = find_place(self._database, settings.id, settings.id)
                     yield Stall(
                         Reason.TARGET_TIME,
@@ -108,4 +108,5 @@ class PerformanceTracker:
                         place,
                         held,
                         threshold_ms=age,
+                        count_words=_COUNT_WORDS,
                     )

@@ -2,27 +2,33 @@
 
 from datetime import datetime
 from typing import Annotated, Final, TypedDict
+from urllib.parse import urlencode
 
 import msgspec
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router, Spread
 from flowplane_engine.protocol.types import Input, Key, Page, PageQuery, about
 from flowplane_engine.view.history.attachments import select_ids
 from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.node_client.cells import read_content
 from flowplane_engine.view.queries.listing import Listing
-from flowplane_engine.view.queries.request import ViewRequest, not_found
+from flowplane_engine.view.queries.request import ViewRequest, make_cell_router, not_found
 
 _ITEM: Final = """
 SELECT id, file_name, content_type, size, content_hash, created_at, expires_at, process_id, instance AS instance_key,
     properties AS custom_properties
 FROM attachments WHERE key = ?"""
+_REFERENCES_PATH: Final = "/document-references/{key}"
 _FILE: Final = "SELECT file_name, content_type, content_hash FROM attachments WHERE id = ? AND NOT is_erased"
 # As Base64, this fits into one of the view's answers.
 _PART_BYTES: Final = 4 * MEGABYTE
 
-route = Router[ViewRequest](FIRST_ATTACHMENTS, spread=Spread.REFUSED)
+# The first partition keeps all attachments.
+route = Router[ViewRequest](FIRST_ATTACHMENTS, spread=Spread.FIRST_CELL)
+cell_route = make_cell_router()
 
 
 class UploadedDocumentQuery(PageQuery, kw_only=True):
@@ -67,15 +73,26 @@ class DocumentPart(TypedDict):
 
 
 @route("GET", "documents", needs=Scope.READ_VARIABLES)
-def list_documents(request: ViewRequest, query: UploadedDocumentQuery) -> Page[UploadedDocument]:
+async def list_documents(request: ViewRequest, query: UploadedDocumentQuery) -> Page[UploadedDocument]:
     """List documents, the largest first."""
     listing = Listing("attachments", ("size", "key"), is_descending=True, conditions=["NOT is_erased"])
     listing.filter("created_at < ?", query.created_before)
     if query.name:
         listing.require("(id = ? OR contains_text(file_name, ?))", query.name, query.name)
     if query.instance is not None:
-        listing.require(f"id IN ({select_ids('?')})", query.instance, query.instance)
+        cells = request.view.cells
+        elsewhere = b"[]"
+        if (cell := cells.find_cell(query.instance)) != cells.own:
+            elsewhere = await cells.call(cell, f"GET {_REFERENCES_PATH}", name=str(query.instance))
+        ids = f"{select_ids('?')} UNION SELECT value FROM json_each(?)"
+        listing.require(f"id IN ({ids})", query.instance, query.instance, elsewhere.decode())
     return listing.read(request.database, query, _ITEM)
+
+
+@cell_route("GET", _REFERENCES_PATH)
+def share_references(request: ViewRequest) -> list[str]:
+    """Tell the first cell to which documents an instance has referred."""
+    return [document_id for (document_id,) in request.database.execute(select_ids("?1"), (request.key,))]
 
 
 @route("GET", "documents/content", scopes=(Scope.WRITE,), needs=Scope.READ_VARIABLES)
@@ -87,6 +104,10 @@ async def get_document_content(request: ViewRequest, query: DocumentPartQuery) -
 
 async def read_part(request: ViewRequest, query: DocumentPartQuery) -> DocumentPart:
     """Return a part of any document. Raises `Refused`."""
+    cells = request.view.cells
+    if not cells.is_first:
+        call = ClientRequest("GET", f"documents/content?{urlencode(msgspec.structs.asdict(query))}", b"", None)
+        return msgspec.json.decode(read_content(await cells.ask(cells.all[0], call)), type=DocumentPart)
     if (row := request.database.execute(_FILE, (query.id,)).fetchone()) is None:
         raise not_found("This file has expired or was deleted.")
     name, content_type, content_hash = row

@@ -2,17 +2,33 @@
 
 from __future__ import annotations
 
+from typing import TypedDict
+
 from flowplane_engine.previews.drawing import Diagram, draw
-from flowplane_engine.protocol.routes.declaration import Router, Spread
+from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 
-route = Router[ViewRequest](spread=Spread.REFUSED)
+route = Router[ViewRequest]()
 
 
-@route("GET", "definitions/{definition_key}/diagram")
-def get_diagram(request: ViewRequest) -> Diagram:
-    """Read a version's diagram."""
+class _StoredModel(TypedDict):
+    xml: bytes
+    process_id: str
+
+
+def _read_model(request: ViewRequest) -> _StoredModel:
     found = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (request.key,)).fetchone()
     if found is None:
         raise not_found(f"The history has no definition {request.key}.")
-    return draw(*found)
+    return {"xml": found[0], "process_id": found[1]}
+
+
+def _draw_first(_request: ViewRequest, models: list[_StoredModel]) -> Diagram:
+    return draw(models[0]["xml"], models[0]["process_id"])
+
+
+# Not every cell has a version that was just deployed, or one that is deleted.
+@route("GET", "definitions/{definition_key}/diagram", part=_read_model, part_type=_StoredModel, merge=_draw_first)
+def get_diagram(request: ViewRequest) -> Diagram:
+    """Read a version's diagram."""
+    return _draw_first(request, [_read_model(request)])

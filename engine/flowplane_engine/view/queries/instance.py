@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, cast
 
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.protocol.requests import Scope
@@ -14,6 +14,7 @@ from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
 from flowplane_engine.view.queries import schemas
 from flowplane_engine.view.queries.business_keys import show_identity
+from flowplane_engine.view.queries.gaps import PartialResult
 from flowplane_engine.view.queries.instances import INSTANCE
 from flowplane_engine.view.queries.interventions import list_interventions
 from flowplane_engine.view.queries.listing import Listing
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
 
 _FIRST_ELEMENTS: Final = PageQuery(limit=200)
 _FIRST_VARIABLES: Final = PageQuery(limit=50)
+# An instance is still shown while another cell hangs.
+_OTHER_CELLS_SECONDS: Final = 3.0
 _MAX_TOKENS: Final = 50
 _CALLED: Final = WITH_CALLED.format("SELECT key FROM instances WHERE caller = e.key")
 ELEMENT: Final = f"""
@@ -62,7 +65,7 @@ class InstanceVariableQuery(PageQuery, kw_only=True):
 
 
 @route("GET", "instances/{instance_key}")
-def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
+async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
     instance = find_instance(request)
     stalls = request.view.stalls.find(request.now)
@@ -73,7 +76,7 @@ def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     elements, taken_flows = describe_path(request.database.execute(_PATH, (request.key,)))
     for element_id, count in request.database.execute(_CALLED_INCIDENTS, (request.key,)):
         elements[element_id]["incident_count"] += count
-    return {
+    detail: schemas.InstanceDetail = {
         **instance,
         "stalls": [stall.describe() for stall in stalls if stall.id in own],
         "timeline": _read_timeline(request, _FIRST_ELEMENTS),
@@ -83,6 +86,14 @@ def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
         "step_count": request.database.execute(f"SELECT count(*) {STEPS}", (request.key,)).fetchone()[0],
         "interventions": list_interventions(request.database, request.key),
     }
+    if detail["stalls"] and request.view.cells.are_several:
+        # A stall also holds instances of other cells.
+        everywhere = request.view.all_stalls
+        reports = [await everywhere.report(request.now), *await everywhere.ask_others(_OTHER_CELLS_SECONDS)]
+        detail["stalls"] = [stall.describe() for stall in everywhere.merge(reports) if stall.id in own]
+        if missing := set(request.view.cells.all) - {report.cell for report in reports}:
+            return cast("schemas.InstanceDetail", PartialResult(detail, sorted(missing)))
+    return detail
 
 
 @route("GET", "instances/{instance_key}/timeline")

@@ -9,14 +9,17 @@ from msgspec.structs import replace
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Spread
-from flowplane_engine.protocol.types import Page
+from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.types import Json, Page
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, select_callers, with_callers
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.business_keys import select_by_business_key, show_identity
 from flowplane_engine.view.queries.listing import INVALID_CURSOR, Listing
+from flowplane_engine.view.queries.merges import (
+    merge_pages,
+)
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
 from flowplane_engine.view.queries.tokens import describe_tokens
 from flowplane_engine.view.queries.variable_filters import compile_condition
@@ -42,7 +45,7 @@ _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
 
-route = Router[ViewRequest](spread=Spread.REFUSED)
+route = Router[ViewRequest]()
 
 
 def select_instances(
@@ -139,7 +142,7 @@ def _list_subsets(
 
 def _read_page(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
     listing = select_instances(request, query, set(query.state))
-    now = request.now
+    now = request.common_now
     # Running instances grow older, and would slip past the cursor. So it carries the time of the first page.
     if query.sort == "duration" and query.cursor:
         if (found := re.fullmatch("(.+)_([0-9]{1,15})", query.cursor)) is None:
@@ -157,7 +160,16 @@ def _read_page(request: ViewRequest, query: parameters.InstanceListQuery) -> Pag
     return page
 
 
-@route("GET", "instances")
+def _merge_instances(request: ViewRequest, parts: list[Json]) -> Page[schemas.Instance]:
+    query = request.read_query(parameters.InstanceListQuery)
+    page = merge_pages(request, parts)
+    if query.sort == "duration" and page["next_cursor"]:
+        first_page_at = query.cursor.rpartition("_")[2] or request.common_now
+        page["next_cursor"] += f"_{first_page_at}"
+    return page
+
+
+@route("GET", "instances", merge=_merge_instances)
 def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
     """Search instances."""
     if query.column:

@@ -4,15 +4,24 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.routes.declaration import Router, Spread
+import msgspec
+
+from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.types import Json
 from flowplane_engine.support.times import MINUTE, to_datetime
 from flowplane_engine.view.history.tables.rows import convert
 from flowplane_engine.view.queries import parameters, schemas
-from flowplane_engine.view.queries.processes import read_processes
+from flowplane_engine.view.queries.merges import (
+    add_values,
+    combine,
+    take_first,
+)
+from flowplane_engine.view.queries.processes import LatestVersion, list_latest, merge_processes, read_processes
 from flowplane_engine.view.queries.request import ViewRequest
+from flowplane_engine.view.queries.stall_list import StallPart, describe_stalls, read_stall_part
 
 if TYPE_CHECKING:
-    from flowplane_engine.view.stalls.stall import Stall
+    pass
 
 # The number of steps in each range, and the minutes of a step. The history keeps 25 hours of activity.
 _STEPS: Final = {"1h": (60, 1), "6h": (72, 5), "24h": (72, 20)}
@@ -21,67 +30,86 @@ _FIRST_PROCESSES: Final = 5
 _ACTIVITY: Final = """
 SELECT minute, sum(started), sum(started - ended), sum(raised - resolved) FROM activity WHERE minute >= ? GROUP BY 1"""
 
-route = Router[ViewRequest](spread=Spread.REFUSED)
+route = Router[ViewRequest]()
 
 
-@route("GET", "stalls")
-def list_stalls(request: ViewRequest, query: parameters.StallQuery) -> schemas.Stalls:
-    """List what is stuck.
+class _Activity(msgspec.Struct):
+    """`changes` has for each minute the starts, and how the numbers of open instances and incidents have changed."""
 
-    The filters do not change `stuck_count`.
-    """
-    stalls = [it for it in request.view.find_stalls(request.now) if _matches(it, query)]
-    return _describe_stalls(request, stalls, None)
-
-
-def _matches(stall: Stall, query: parameters.StallQuery) -> bool:
-    shown = stall.describe()
-    text = " ".join(filter(None, (stall.summary, stall.explanation, shown["element_name"], shown["process_name"])))
-    return (
-        query.process in ("", shown["process_id"], *stall.caller_process_ids)
-        and query.reason in (None, stall.reason)
-        and query.search.strip().casefold() in text.casefold()
-    )
+    open_count: int
+    incident_count: int
+    worker_seen_at: int | None
+    changes: dict[int, list[int]]
 
 
-def _describe_stalls(request: ViewRequest, stalls: list[Stall], limit: int | None) -> schemas.Stalls:
-    return {
-        "items": [stall.describe() for stall in stalls[:limit]],
-        "total": len(stalls),
-        "stuck_count": request.view.stalls.count_instances(request.now),
-    }
+class _OverviewPart(StallPart):
+    activity: _Activity
+    processes: list[LatestVersion]
 
 
-@route("GET", "overview")
+async def _read_part(request: ViewRequest, query: parameters.OverviewQuery) -> Json:
+    stalls = await read_stall_part(request)
+    return {**stalls, "activity": _read_activity(request, query.range), "processes": list_latest(request)}
+
+
+async def _merge_overviews(request: ViewRequest, parts: list[_OverviewPart]) -> schemas.Overview:
+    merged = request.view.all_stalls.merge([part.report for part in parts])
+    stalls = describe_stalls(merged, sum(part.stuck_count for part in parts), _FIRST_STALLS)
+    processes = await merge_processes(request, [part.processes for part in parts], _FIRST_PROCESSES)
+    activities = [msgspec.structs.asdict(part.activity) for part in parts]
+    activity = _Activity(**combine(activities, add_values, worker_seen_at=max))
+    return _describe(request, request.read_query(parameters.OverviewQuery).range, activity, stalls, processes)
+
+
+@route("GET", "overview", part=_read_part, part_type=_OverviewPart, merge=_merge_overviews)
 def get_overview(request: ViewRequest, query: parameters.OverviewQuery) -> schemas.Overview:
     """Read a cluster's figures and its first stalls."""
+    view = request.view
+    stalls = describe_stalls(view.find_stalls(request.now), view.stalls.count_instances(request.now), _FIRST_STALLS)
+    processes = read_processes(request, _FIRST_PROCESSES)
+    return _describe(request, query.range, _read_activity(request, query.range), stalls, processes)
+
+
+def _read_activity(request: ViewRequest, span: str) -> _Activity:
     database = request.database
-    stalls = _describe_stalls(request, request.view.find_stalls(request.now), _FIRST_STALLS)
-    processes, process_count = read_processes(request, _FIRST_PROCESSES)
     (open_count,) = database.execute("SELECT count(*) FROM instances WHERE state = 'active'").fetchone()
     (incident_count,) = database.execute("SELECT count(*) FROM incidents WHERE ended_at IS NULL").fetchone()
     (seen,) = database.execute("SELECT max(seen_at) FROM workers").fetchone()
+    changes = {minute: rest for minute, *rest in database.execute(_ACTIVITY, (_find_start(request.common_now, span),))}
+    return _Activity(open_count, incident_count, seen, changes)
+
+
+def _describe(
+    request: ViewRequest, span: str, activity: _Activity, stalls: schemas.Stalls, processes: schemas.Processes
+) -> schemas.Overview:
     return {
-        "open_count": open_count,
-        "incident_count": incident_count,
-        "by_minute": _read_minutes(request, query.range, open_count, incident_count),
-        "worker_seen_at": convert("worker_seen_at", seen),
+        "open_count": activity.open_count,
+        "incident_count": activity.incident_count,
+        "by_minute": _describe_minutes(request.common_now, span, activity),
+        "worker_seen_at": convert("worker_seen_at", activity.worker_seen_at),
         "stalls": stalls,
-        "processes": {"items": processes, "total": process_count},
+        "processes": processes,
     }
 
 
-def _read_minutes(request: ViewRequest, span: str, open_count: int, incident_count: int) -> schemas.Minutes:
+def _find_start(now: int, span: str) -> int:
+    count, step_minutes = _STEPS[span]
+    step = step_minutes * MINUTE
+    return now - now % step - (count - 1) * step
+
+
+def _describe_minutes(now: int, span: str, activity: _Activity) -> schemas.Minutes:
     """Return a range, ending with the current step. The earlier counts follow from today's and the changes."""
     count, step_minutes = _STEPS[span]
     step = step_minutes * MINUTE
-    first = request.now - request.now % step - (count - 1) * step
-    changes = {minute: rest for minute, *rest in request.database.execute(_ACTIVITY, (first,))}
+    first = _find_start(now, span)
+    open_count = activity.open_count
+    incident_count = activity.incident_count
     started = [0] * count
     opened = [0] * count
     incidents = [0] * count
-    for minute in reversed(range(first, request.now + 1, MINUTE)):
-        starts, more_open, more_incidents = changes.get(minute, (0, 0, 0))
+    for minute in reversed(range(first, now + 1, MINUTE)):
+        starts, more_open, more_incidents = activity.changes.get(minute, (0, 0, 0))
         index = (minute - first) // step
         started[index] += starts
         opened[index] = max(opened[index], open_count)
@@ -97,7 +125,7 @@ def _read_minutes(request: ViewRequest, span: str, open_count: int, incident_cou
     }
 
 
-@route("POST", "rebuild")
+@route("POST", "rebuild", merge=take_first)
 def rebuild_view(request: ViewRequest) -> schemas.Rebuild:
     """Rebuild the view from the engine's log.
 

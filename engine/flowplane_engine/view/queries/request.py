@@ -13,6 +13,8 @@ import msgspec
 from flowplane_engine.protocol.earlier_releases import NODE_DROPS_IF_MATCH
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Request
+from flowplane_engine.protocol.routes.declaration import FIRST_CELLS, Router, Spread
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Json
 
 if TYPE_CHECKING:
@@ -24,6 +26,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
+    from flowplane_engine.view.stalls.all_cells import ClusterStalls
     from flowplane_engine.view.stalls.finder import StallFinder
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -66,13 +69,14 @@ class ReadSide(Protocol):
     node: NodeClient
     cells: CellViews
     stalls: StallFinder
+    all_stalls: ClusterStalls
 
     @property
     def key_variables(self) -> Mapping[str, KeyVariable]:
         """The chosen business keys, by process."""
 
     def find_stalls(self, now: int | None) -> list[Stall]:
-        """Return what is stuck, also outside of instances."""
+        """Return what is stuck in this cell, also outside of instances."""
 
 
 _View_co = TypeVar("_View_co", bound=ReadSide, covariant=True)
@@ -131,3 +135,8 @@ class FeatureRequest(Request, Generic[_View_co]):
 
 
 ViewRequest: TypeAlias = FeatureRequest[ReadSide]
+
+
+def make_cell_router() -> Router[ViewRequest]:
+    """Return a router for routes that only the views of other cells call."""
+    return Router(FIRST_CELLS, dialect=Dialect.REST, is_internal=True, spread=Spread.OWN_CELL)

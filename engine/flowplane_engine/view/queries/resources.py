@@ -1,11 +1,13 @@
 """The list of deployed versions of all kinds."""
 
 from datetime import datetime
+from functools import partial
 from typing import Annotated, Final, Literal, TypedDict
 
-from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.merges import merge_pages
 from flowplane_engine.view.queries.request import ViewRequest
 
 _VERSIONS: Final = """(
@@ -21,7 +23,7 @@ SELECT key AS resource_key, kind, id, name, version, nullif(resource_name, '') A
     (SELECT count(*) FROM instances WHERE definition = v.key AND state = 'active') AS open_count
 FROM {_VERSIONS} v WHERE key = ?"""
 
-route = Router[ViewRequest](FIRST_RESOURCES, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_RESOURCES)
 
 
 class ResourceVersionQuery(PageQuery, kw_only=True):
@@ -47,7 +49,7 @@ class ResourceVersion(TypedDict):
     open_count: int
 
 
-@route("GET", "resources")
+@route("GET", "resources", merge=partial(merge_pages, open_count=sum))
 async def list_resources(request: ViewRequest, query: ResourceVersionQuery) -> Page[ResourceVersion]:
     """List deployed versions, the newest first."""
     await request.view.node.catch_up()

@@ -1,15 +1,15 @@
 """Helps people who do not recall a variable's name: lists the names in use, and finds a value under any of them."""
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
-from typing import Annotated, Final, TypedDict
+from typing import Annotated, Any, Final, TypedDict
 
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
+from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.protocol.types import Input, Key, PageQuery, about
 from flowplane_engine.support.key_paths import split_path
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
@@ -50,7 +50,7 @@ ORDER BY started_at DESC, i.key DESC LIMIT {_MAX_MATCHES}"""
 _decode_object = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _decode_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 
-route = Router[ViewRequest](FIRST_BUSINESS_KEYS, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_BUSINESS_KEYS)
 
 
 class VariableNameQuery(Input, kw_only=True):
@@ -91,7 +91,16 @@ class ValueMatches(TypedDict):
     items: list[ValueMatch]
 
 
-@route("GET", "variable-names", needs=Scope.READ_VARIABLES)
+def sort_paths(paths: Iterable[str]) -> list[str]:
+    """Return each name once, and the paths of members after them."""
+    return sorted(set(paths), key=lambda it: (it.count("."), it.casefold(), it))
+
+
+def _merge_names(_request: ViewRequest, parts: list[VariableNames]) -> VariableNames:
+    return {"items": sort_paths(name for part in parts for name in part["items"])[:_MAX_NAMES]}
+
+
+@route("GET", "variable-names", needs=Scope.READ_VARIABLES, merge=_merge_names)
 def list_variable_names(request: ViewRequest, query: VariableNameQuery) -> VariableNames:
     """List the names of the latest instances' variables."""
     database = request.database
@@ -107,10 +116,33 @@ def list_variable_names(request: ViewRequest, query: VariableNameQuery) -> Varia
             if not like or (name.casefold() == like and database.execute(used, (name, query.process)).fetchone()):
                 names.add(name)
     wanted = (it for it in names if like in ("", it.casefold()) and len(it) <= _MAX_NAME_LENGTH)
-    return {"items": sorted(wanted, key=lambda it: (it.count("."), it.casefold(), it))[:_MAX_NAMES]}
+    return {"items": sort_paths(wanted)[:_MAX_NAMES]}
 
 
-@route("GET", "value-matches", needs=Scope.READ_VARIABLES)
+def add_start_times(request: ViewRequest, items: list[Any]) -> None:
+    """In a cell's part, add to items with an `instance_key` what `sort_by_start` needs."""
+    for item in items:
+        query = "SELECT started_at FROM instances WHERE key = ?"
+        (item["started"],) = request.database.execute(query, (int(item["instance_key"]),)).fetchone()
+
+
+def sort_by_start(items: Iterable[Any]) -> list[Any]:
+    """Return the items of the latest instances first, without what `add_start_times` has added."""
+    return sorted(items, key=lambda it: (it.pop("started"), int(it["instance_key"])), reverse=True)
+
+
+def _merge_matches(request: ViewRequest, parts: list[ValueMatches]) -> ValueMatches:
+    spellings = _list_spellings(request.read_query(ValueQuery).value)
+    items = sort_by_start(item for part in parts for item in part["items"])
+    items.sort(key=lambda it: (spellings.index(it["value"]), it["variable"] or ""))
+    return {"items": items[:_MAX_MATCHES]}
+
+
+def _list_spellings(value: str) -> list[str]:
+    return list(dict.fromkeys((value, value.upper(), value.lower(), value.title())))
+
+
+@route("GET", "value-matches", needs=Scope.READ_VARIABLES, merge=_merge_matches)
 def list_value_matches(request: ViewRequest, query: ValueQuery) -> ValueMatches:
     """Find instances by their business key, or by the value of any variable."""
     found: dict[str, ValueMatch] = {}
@@ -120,12 +152,14 @@ def list_value_matches(request: ViewRequest, query: ValueQuery) -> ValueMatches:
         if len(found) >= _MAX_MATCHES:
             break
     show_business_keys(request, items := list(found.values())[:_MAX_MATCHES])
+    if request.is_part:
+        add_start_times(request, items)
     return {"items": items}
 
 
 def _list_searches(request: ViewRequest, value: str) -> Iterator[tuple[str | None, str, str, list[str]]]:
     names = request.database.execute(_ALL_NAMES).fetchall()
-    for text in dict.fromkeys((value, value.upper(), value.lower(), value.title())):
+    for text in _list_spellings(value):
         yield None, text, *select_by_business_key(request, text)
         test, values = compile_key_test(text)
         for (name,) in names:

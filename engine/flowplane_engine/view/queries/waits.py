@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
-from flowplane_engine.protocol.routes.declaration import Router, Spread
+from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
@@ -14,6 +15,13 @@ from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, convert
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.business_keys import show_business_keys, show_caller_key
 from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.merges import (
+    add_values,
+    combine_lists,
+    find_earliest_time,
+    find_latest_time,
+    merge_pages,
+)
 from flowplane_engine.view.queries.request import ViewRequest
 
 if TYPE_CHECKING:
@@ -48,7 +56,7 @@ _WORKERS: Final = f"""
 SELECT name, seen_at, seen_at >= ? AS is_connected FROM workers WHERE job_type = ?
 ORDER BY seen_at DESC LIMIT {_MAX_WORKERS}"""
 
-route = Router[ViewRequest](spread=Spread.REFUSED)
+route = Router[ViewRequest]()
 
 
 def _read(request: ViewRequest, listing: Listing, wanted: parameters.PlaceQuery, query: str) -> Page[Any]:
@@ -59,7 +67,7 @@ def _read(request: ViewRequest, listing: Listing, wanted: parameters.PlaceQuery,
     return page
 
 
-@route("GET", "incidents")
+@route("GET", "incidents", merge=merge_pages)
 def list_incidents(request: ViewRequest, query: parameters.FailureQuery) -> Page[schemas.Incident]:
     """List open incidents.
 
@@ -76,7 +84,7 @@ def list_incidents(request: ViewRequest, query: parameters.FailureQuery) -> Page
     return page
 
 
-@route("GET", "jobs")
+@route("GET", "jobs", merge=merge_pages)
 def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.Job]:
     """List open jobs."""
     listing = Listing("waits", ("key", "key"), conditions=["kind = 'job'"])
@@ -93,7 +101,7 @@ def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.
     return page
 
 
-@route("GET", "timers")
+@route("GET", "timers", merge=merge_pages)
 def list_timers(request: ViewRequest, query: parameters.PlaceQuery) -> Page[schemas.Timer]:
     """List timers."""
     conditions = ["kind = 'timer' AND due IS NOT NULL"]
@@ -101,7 +109,7 @@ def list_timers(request: ViewRequest, query: parameters.PlaceQuery) -> Page[sche
     return _read(request, listing, query, _TIMER)
 
 
-@route("GET", "subscriptions")
+@route("GET", "subscriptions", merge=merge_pages)
 def list_subscriptions(request: ViewRequest, query: parameters.SubscriptionQuery) -> Page[schemas.Subscription]:
     """List subscriptions."""
     listing = Listing("waits", ("key", "key"))
@@ -111,7 +119,7 @@ def list_subscriptions(request: ViewRequest, query: parameters.SubscriptionQuery
     return _read(request, listing, query, _SUBSCRIPTION)
 
 
-@route("GET", "messages")
+@route("GET", "messages", merge=merge_pages)
 def list_messages(request: ViewRequest, query: parameters.MessageQuery) -> Page[schemas.Message]:
     """List published messages."""
     variants = [f"state = '{state}'" for state in _MESSAGE_STATES if state in query.state or not query.state]
@@ -122,7 +130,19 @@ def list_messages(request: ViewRequest, query: parameters.MessageQuery) -> Page[
     return listing.read(request.database, query, _MESSAGE)
 
 
-@route("GET", "job-types")
+def _merge_workers(lists: list[list[Json]]) -> list[Json]:
+    workers = combine_lists(lists, "name", seen_at=find_latest_time, is_connected=any)
+    return sorted(workers, key=lambda it: datetime.fromisoformat(it["seen_at"]), reverse=True)[:_MAX_WORKERS]
+
+
+def _merge_job_types(_request: ViewRequest, parts: list[Json]) -> schemas.JobTypes:
+    counts = {f"{state}_count": add_values for state in _JOB_STATES}
+    lists = (part["items"] for part in parts)
+    items = combine_lists(lists, "type", **counts, oldest_ready_at=find_earliest_time, workers=_merge_workers)
+    return {"items": sorted(items, key=lambda it: it["type"])[:_MAX_JOB_TYPES]}
+
+
+@route("GET", "job-types", merge=_merge_job_types)
 def list_job_types(request: ViewRequest) -> schemas.JobTypes:
     """List job types and their workers."""
     database = request.database

@@ -9,15 +9,15 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.support.times import MINUTE, describe_duration
 from flowplane_engine.view.history.tables.gaps import Gap, list_gaps
 from flowplane_engine.view.stalls.calendar import Calendar
-from flowplane_engine.view.stalls.stall import count_of
+from flowplane_engine.view.stalls.shared_rows import SharedRows, share_query
+from flowplane_engine.view.stalls.stall import CountWords
 
 if TYPE_CHECKING:
-    import sqlite3
     from collections.abc import Iterable, Sequence
 
     from flowplane_engine.view.stalls.stall import Place
@@ -35,6 +35,16 @@ _MIN_FACTOR: Final = 1.5
 _MAX_FACTOR: Final = 10.0
 _MIN_WORKING_MS: Final = 60 * MINUTE
 _KEPT_MS: Final = MINUTE
+_AT_PLACE: Final = "s.process_id = ? AND s.element_id = ?"
+_PACE: Final = share_query(
+    "pace",
+    f"""SELECT s.definition, slot, count, log_sum, longest, longest_ended_at
+    FROM steps s CROSS JOIN pace ON step = s.id WHERE {_AT_PLACE}""",
+    kept_ms=_KEPT_MS,
+)
+_LAST_SLOT: Final = share_query(
+    "last_slot", f"SELECT (SELECT coalesce(max(slot), 0) FROM pace WHERE step = s.id) FROM steps s WHERE {_AT_PLACE}"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,10 +75,7 @@ class Baseline:
         """Return the summary and the explanation of a stall in which this many wait beyond the limit."""
         waited = describe_duration(waited_ms)
         typical = describe_duration(self.typical)
-        if count == 1:
-            oldest = f"The {noun}"
-        else:
-            oldest = f"The oldest of {count_of(count, noun)}"
+        oldest = name_oldest(noun).write(count)
         explanation = (
             f"{oldest} has waited {waited}. The last {self.count:,} typically took "
             f"{typical}, and none more than {describe_duration(self.longest)}."
@@ -80,8 +87,9 @@ class Baseline:
 class Baselines:
     """Keeps each element's baseline for a minute, because reading weeks of it takes a while."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
-        self._database = database
+    def __init__(self, shared: SharedRows) -> None:
+        self._shared = shared
+        self._database = shared.database
         self._known: dict[tuple[int, ...], Baseline | None] = {}
         self._since = 0
 
@@ -91,15 +99,37 @@ class Baselines:
             self._known = {}
             self._since = now
         if place.steps not in self._known:
-            self._known[place.steps] = self._read(place, now)
+            rows = self._shared.read(_PACE, place.process_id, place.element_id)
+            if self._shared.is_pending(_PACE, place.process_id, place.element_id):
+                return None
+            self._known[place.steps] = self._learn(place, rows, now)
         return self._known[place.steps]
 
-    def _read(self, place: Place, now: int) -> Baseline | None:
-        query = f"SELECT count, log_sum, longest, longest_ended_at FROM pace WHERE step IN {place.step_list}"
+    def _learn(self, place: Place, rows: list[Any], now: int) -> Baseline | None:
         (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
-        slots = self._database.execute(query).fetchall()
+        slots = _merge_slots(rows) if self._shared.has_other_cells else [row[2:] for row in rows]
         gaps = list_gaps(self._database, "history")
         return learn_baseline(slots, now, gaps, is_done_by_people=role == "user_task")
+
+
+def _merge_slots(rows: list[Any]) -> list[tuple[int, float, int, int]]:
+    """Return one row for each version and slot, as a single cell would have it."""
+    slots: dict[tuple[int, int], tuple[int, float, int, int]] = {}
+    for definition, slot, count, log_sum, longest, ended_at in rows:
+        known = slots.get((definition, slot), (0, 0.0, 0, 0))
+        slots[definition, slot] = known[0] + count, known[1] + log_sum, *max(known[2:], (longest, ended_at))
+    return list(slots.values())
+
+
+def may_have_moved(shared: SharedRows, place: Place, since: int) -> bool:
+    """Return False if it is known that no wait at an element has ended since this time, in any cell."""
+    rows = shared.read(_LAST_SLOT, place.process_id, place.element_id)
+    return any(slot >= since for (slot,) in rows) or shared.is_pending(_LAST_SLOT, place.process_id, place.element_id)
+
+
+def name_oldest(noun: str) -> CountWords:
+    """Return the words with which `Baseline.explain` begins."""
+    return CountWords(f"The {noun}", f"The oldest of {{:,}} {noun}s")
 
 
 def learn_baseline(

@@ -14,12 +14,12 @@ from flowplane_engine.view.stalls.messages import find_unmatched_messages
 from flowplane_engine.view.stalls.overdue_tasks import find_overdue_tasks
 from flowplane_engine.view.stalls.ranking import count_held, rank
 from flowplane_engine.view.stalls.rules import RULES
+from flowplane_engine.view.stalls.shared_rows import RowRequest, SharedRows
 from flowplane_engine.view.stalls.stall import Reason
 from flowplane_engine.view.stalls.waits import find_long_waits
 from flowplane_engine.view.stalls.workers import find_missing_workers
 
 if TYPE_CHECKING:
-    import sqlite3
     from collections.abc import Callable, Iterable
 
     from flowplane_engine.view.stalls.stall import Stall
@@ -30,6 +30,8 @@ _FRESH_MS: Final = SECOND
 _COSTLY_MS: Final = 50
 # A costly result is used for this many times as long as it took to find, so that pages cannot occupy the view.
 _REST: Final = 10
+# One answer leads to the next question: the names of lost messages, those messages, the awaited keys, their number.
+_MAX_ROUNDS: Final = 4
 
 
 class StallFinder:
@@ -37,7 +39,7 @@ class StallFinder:
 
     def __init__(
         self,
-        database: sqlite3.Connection,
+        shared: SharedRows,
         explain: Callable[[list[Stall]], list[Stall]] = list,
         find_by_settings: Callable[[int], Iterable[Stall]] = lambda _: (),
     ) -> None:
@@ -45,9 +47,10 @@ class StallFinder:
         self.runs_connectors: Callable[[], bool] = lambda: False
         self._find_by_settings = find_by_settings
         self._explain = explain
-        self._database = database
-        self._incidents = IncidentGroups(database)
-        self._baselines = Baselines(database)
+        self.shared = shared
+        self._database = shared.database
+        self._incidents = IncidentGroups(shared)
+        self._baselines = Baselines(shared)
         self._stalls: list[Stall] = []
         self._found_at = self._changes = -1
         self._rest_ms = 0.0
@@ -59,14 +62,14 @@ class StallFinder:
         if not 0 <= now - self._found_at < lifetime:
             started_at = time.process_time()
             explained = [stall for rule in RULES for stall in rule(database, now)]
-            explained += find_missing_workers(database, now, self._baselines, runs_connectors=self.runs_connectors())
+            explained += find_missing_workers(self.shared, now, self._baselines, runs_connectors=self.runs_connectors())
             stalls = [
                 *self._incidents.find(),
                 *explained,
-                *find_unmatched_messages(database, now),
+                *(find_unmatched_messages(self.shared, now) if self.shared.is_first_cell else ()),
                 # These explain no long wait, because other tasks of the element may have no due date.
                 *find_overdue_tasks(database, now),
-                *find_long_waits(database, now, self._baselines, explained),
+                *find_long_waits(self.shared, now, self._baselines, explained),
             ]
             stalls = [*self._explain(stalls), *self._find_by_settings(now)]
             stalls = rank(count_held(database, stall, now) for stall in stalls)
@@ -80,6 +83,23 @@ class StallFinder:
         """Drop the last result, which may quote erased data or follow earlier settings."""
         self._stalls = []
         self._found_at = -1
+        self.shared.forget_data()
+
+    async def consult_other_cells(self, now: int, *, renews: bool) -> None:
+        """Fetch the rows that `find` needs and has never had. If it `renews`, fetch the others again too."""
+        if renews:
+            await self.shared.renew(now)
+            self._changes = -1
+        for _ in range(_MAX_ROUNDS):
+            self.find(now)
+            if not await self.shared.fetch_pending(now):
+                return
+            self._found_at = -1
+
+    def share_rows(self, requests: list[RowRequest]) -> list[list[Any]]:
+        """Return what the search in another cell wants to know."""
+        self._incidents.read_new_messages()
+        return self.shared.answer(requests)
 
     def list_steps(self) -> list[int]:
         """Return the steps at which the last search has found stuck tokens without an incident."""

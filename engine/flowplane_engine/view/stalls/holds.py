@@ -7,7 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.times import MINUTE
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.baselines import may_have_moved
+from flowplane_engine.view.stalls.shared_rows import SharedRows
+from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -39,8 +41,9 @@ def is_held(database: sqlite3.Connection, progress: Progress, instance_key: int)
 class Holds:
     """Remembers since when the node has reported each pause."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
-        self._database = database
+    def __init__(self, shared: SharedRows) -> None:
+        self._shared = shared
+        self._database = shared.database
         self._since: dict[str, int] = {}
 
     def explain(self, stalls: list[Stall], progress: Progress) -> list[Stall]:
@@ -65,14 +68,12 @@ class Holds:
         held = held._replace(condition=condition, values=(*held.values, types))
         count, since = held.summarize(self._database)
         # A job that a worker has just got looks late too, because of its time in the queue.
-        if not count or self._is_moving(steps, progress.now):
+        if not count or may_have_moved(self._shared, stall.place, progress.now - _MOVING_MS):
             return None
         explanation = f"Workers have not finished {count_of(count, 'job')} here. Further jobs wait for the job limit."
-        return replace(stall, tokens=held, count=count, since=since, explanation=explanation)
-
-    def _is_moving(self, steps: str, now: int) -> bool:
-        query = f"SELECT 1 FROM pace WHERE step IN {steps} AND slot >= ?"
-        return bool(self._database.execute(query, (now - _MOVING_MS,)).fetchone())
+        return replace(
+            stall, tokens=held, count=count, since=since, explanation=explanation, count_words=CountWords.of("job")
+        )
 
     def _follows(self, stall: Stall, progress: Progress) -> bool:
         if stall.reason is Reason.INCIDENT or stall.place is None or (held := stall.tokens) is None:

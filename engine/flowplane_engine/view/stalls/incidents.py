@@ -5,15 +5,15 @@ from __future__ import annotations
 import hashlib
 from functools import lru_cache
 from itertools import groupby
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.view.history.tables.database import count_rebuilds
 from flowplane_engine.view.stalls.error_messages import keep_beginnings, mask_values, strip_frames
 from flowplane_engine.view.stalls.incident_advice import advise
+from flowplane_engine.view.stalls.shared_rows import SharedRows, share_query
 from flowplane_engine.view.stalls.stall import MIXED, Reason, Stall, Tokens, find_place
 
 if TYPE_CHECKING:
-    import sqlite3
     from collections.abc import Iterator
 
     from flowplane_engine.view.stalls.stall import Place
@@ -39,19 +39,24 @@ _FORGET: Final = "DELETE FROM incident_errors WHERE incident NOT IN (SELECT key 
 _ERROR: Final = "coalesce((SELECT iif(family IN ({}), family, error) FROM incident_errors WHERE incident = key), {})"
 _NEW_ERROR: Final = "iif(family_of(message) IN ({}), family_of(message), error_of(message))"
 _GROUPS: Final = f"""
-SELECT s.process_id, s.element_id, reason, error, sum(size), min(since), max(newest), min(low) != max(high), min(family)
+SELECT s.process_id, s.element_id, reason, error, sum(size), min(since), max(newest), min(low), max(high), min(family)
 FROM (
     SELECT step, reason, coalesce(error, {_UNREAD}) AS error, count(*) AS size, min(raised_at) AS since,
         max(key) AS newest, min(wording) AS low, max(wording) AS high, min(family) AS family
     FROM incidents LEFT JOIN incident_errors ON incident = key WHERE ended_at IS NULL GROUP BY 1, 2, 3
 ) CROSS JOIN steps s ON s.id = step GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3"""
+_GROUPS_ELSEWHERE: Final = share_query("incident_groups", f"SELECT * FROM ({_GROUPS}) ORDER BY 5 DESC LIMIT 5000")
 
 
 class _Group(NamedTuple):
+    """The incidents of one error or family. Only the `own` members are limited to this cell."""
+
     error: int
     size: int
     since: int
     newest: int
+    own_size: int
+    own_newest: int
     has_several_wordings: bool
     family: int
     error_count: int = 1
@@ -60,25 +65,26 @@ class _Group(NamedTuple):
 class IncidentGroups:
     """Finds a stall for each error at each element. The rarest errors of an element share one."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, shared: SharedRows) -> None:
+        database = shared.database
         database.create_function("error_of", 1, lambda message: _identify(message)[0], deterministic=True)
         database.create_function("wording_of", 1, lambda message: _identify(message)[1], deterministic=True)
         database.create_function("family_of", 1, lambda message: _identify(message)[2], deterministic=True)
         database.execute(_TABLE)
         self._database = database
+        self._shared = shared
         self._rebuilds = -1
 
     def find(self) -> Iterator[Stall]:
         """Yield the stalls."""
-        self._read_new_messages()
-        by_place = {
-            where: _merge_families([_Group(*row[3:]) for row in rows])
-            for where, rows in groupby(self._database.execute(_GROUPS), lambda row: row[:3])
-        }
+        self.read_new_messages()
+        by_place = self._read_groups()
         limit = _MAX_GROUPS_AT_ELEMENT
         while limit > 1 and sum(min(len(groups), limit) for groups in by_place.values()) > _MAX_GROUPS:
             limit -= 1
         for (process_id, element_id, kind), groups in by_place.items():
+            if not any(group.own_size for group in groups):
+                continue
             place = find_place(self._database, process_id, element_id)
             read = [group for group in groups if group.error != _UNREAD]
             if len(groups) <= limit:
@@ -88,11 +94,14 @@ class IncidentGroups:
             families = ", ".join(str(group.family) for group in named if group.error_count > 1)
             error = _ERROR.format(families, _NEW_ERROR.format(families) if len(read) == len(groups) else _UNREAD)
             for group in named:
-                yield self._describe(place, kind, group, _select(place, kind, f"{error} IN", [group]))
-            if rest := [group for group in groups if group not in named]:
+                if group.own_size:
+                    yield self._describe(place, kind, group, _select(place, kind, f"{error} IN", [group]))
+            rest = [group for group in groups if group not in named]
+            if any(group.own_size for group in rest):
                 yield _describe_rest(place, kind, rest, _select(place, kind, f"{error} NOT IN", named))
 
-    def _read_new_messages(self) -> None:
+    def read_new_messages(self) -> None:
+        """Note the errors of the incidents that were raised since the last call."""
         database = self._database
         # After a rebuild, a key may belong to another incident.
         if self._rebuilds != count_rebuilds(database):
@@ -102,8 +111,21 @@ class IncidentGroups:
             database.execute(_FORGET)
         database.execute(_ADD, (_READ_AT_ONCE,))
 
+    def _read_groups(self) -> dict[tuple[str, str, str], list[_Group]]:
+        """Group the errors of all cells, so that each cell gives an incident's stall the same id."""
+        own = self._database.execute(_GROUPS).fetchall()
+        rows = [(*row, row[4], row[6]) for row in own]
+        if own:
+            rows += [(*row, 0, 0) for row in self._shared.read_others(_GROUPS_ELSEWHERE) if row[3] != _UNREAD]
+        by_place: dict[tuple[str, str, str], list[_Group]] = {}
+        for identity, same in groupby(sorted(rows), lambda row: row[:4]):
+            by_place.setdefault(identity[:3], []).append(_add_cells(identity[3], [row[4:] for row in same]))
+        return {place: _merge_families(groups) for place, groups in by_place.items()}
+
     def _describe(self, place: Place, kind: str, group: _Group, tokens: Tokens) -> Stall:
-        (message,) = self._database.execute("SELECT message FROM incidents WHERE key = ?", (group.newest,)).fetchone()
+        (message,) = self._database.execute(
+            "SELECT message FROM incidents WHERE key = ?", (group.own_newest,)
+        ).fetchone()
         text = strip_frames(message) or "An incident"
         if group.has_several_wordings:
             text = mask_values(text)
@@ -116,8 +138,23 @@ class IncidentGroups:
         else:
             summary = f"{text[:_MAX_SUMMARY_LENGTH]}…"
         return Stall(
-            Reason.INCIDENT, summary, message, advice, group.size, group.since, kind, place, tokens, str(group.error)
+            Reason.INCIDENT,
+            summary,
+            message,
+            advice,
+            group.own_size,
+            group.since,
+            kind,
+            place,
+            tokens,
+            str(group.error),
         )
+
+
+def _add_cells(error: int, rows: list[Any]) -> _Group:
+    size, since, newest, low, high, family, own_size, own_newest = zip(*rows, strict=True)
+    own = sum(own_size), max(own_newest)
+    return _Group(error, sum(size), min(since), max(newest), *own, min(low) != max(high), family[0])
 
 
 def _merge_families(groups: list[_Group]) -> list[_Group]:
@@ -133,8 +170,11 @@ def _merge_families(groups: list[_Group]) -> list[_Group]:
         size = sum(it.size for it in members)
         since = min(it.since for it in members)
         newest = max(it.newest for it in members)
+        own = sum(it.own_size for it in members), max(it.own_newest for it in members)
         merged.append(
-            _Group(family, size, since, newest, has_several_wordings=True, family=family, error_count=len(members))
+            _Group(
+                family, size, since, newest, *own, has_several_wordings=True, family=family, error_count=len(members)
+            )
         )
     return sorted(merged, key=lambda group: (-group.size, group.since, group.newest))
 
@@ -146,7 +186,7 @@ def _describe_rest(place: Place, kind: str, rest: list[_Group], tokens: Tokens) 
         summary = "Incidents that are not grouped yet"
         explanation = "The history is still reading their messages."
     advice = "Filter the instances by their incident's message, and retry those whose cause is fixed."
-    count = sum(it.size for it in rest)
+    count = sum(it.own_size for it in rest)
     since = min(it.since for it in rest)
     return Stall(Reason.INCIDENT, summary, explanation, advice, count, since, kind, place, tokens, MIXED)
 

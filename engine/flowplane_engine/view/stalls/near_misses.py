@@ -7,6 +7,7 @@ import unicodedata
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.stalls.shared_rows import SharedRows, share_query
 from flowplane_engine.view.stalls.stall import count_of
 
 if TYPE_CHECKING:
@@ -17,7 +18,10 @@ _MAX_LENGTH: Final = 100
 _SHOWN: Final = 3
 _COMPARED_KEYS: Final = 20
 _WAITING: Final = "FROM waits WHERE kind = 'message' AND name = ? AND correlation_key != ''"
-_NAMES: Final = "SELECT DISTINCT name FROM waits WHERE kind = ? LIMIT 500"
+_KEYS: Final = f"SELECT correlation_key {_WAITING} LIMIT 2000"
+_KEYS_IN_CELLS: Final = share_query("awaited_keys", _KEYS, quotes_data=True)
+_COUNT: Final = share_query("subscription_count", f"SELECT count(*) {_WAITING}")
+_NAMES: Final = share_query("awaited_names", "SELECT DISTINCT name FROM waits WHERE kind = ? LIMIT 500")
 
 
 def find_similar_name(name: str, others: Iterable[str]) -> str | None:
@@ -28,7 +32,12 @@ def find_similar_name(name: str, others: Iterable[str]) -> str | None:
 
 def list_waiting_keys(database: sqlite3.Connection, name: str) -> list[str]:
     """Return the first correlation keys with which instances wait for a message."""
-    return [key for (key,) in database.execute(f"SELECT correlation_key {_WAITING} LIMIT 2000", (name,))]
+    return [key for (key,) in database.execute(_KEYS, (name,))]
+
+
+def list_all_waiting_keys(shared: SharedRows, name: str) -> list[str]:
+    """Like `list_waiting_keys`, for all cells. A mistyped key leads to another cell than the instance is in."""
+    return [key for (key,) in shared.read(_KEYS_IN_CELLS, name)]
 
 
 def are_sent_again(lost: Iterable[tuple[int, str]], received: Iterable[tuple[int, str]]) -> bool:
@@ -37,23 +46,24 @@ def are_sent_again(lost: Iterable[tuple[int, str]], received: Iterable[tuple[int
     return all((it := latest.get(_simplify(key))) and it[0] > time and it[1] != key for time, key in lost)
 
 
-def diagnose_messages(database: sqlite3.Connection, name: str, keys: Sequence[str]) -> tuple[str, str, str]:
+def diagnose_messages(shared: SharedRows, name: str, keys: Sequence[str]) -> tuple[str, str, str]:
     """Return the summary, the facts and the advice for messages that reached no instance, the newest key first."""
-    if waiting := list_waiting_keys(database, name):
-        return _compare_keys(database, name, list(dict.fromkeys(keys))[:_COMPARED_KEYS], waiting)
+    if waiting := list_all_waiting_keys(shared, name):
+        return _compare_keys(shared, name, list(dict.fromkeys(keys))[:_COMPARED_KEYS], waiting)
     summary = f"Nobody waits for “{name}”"
-    if similar := find_similar_name(name, (it for (it,) in database.execute(_NAMES, ("message",)))):
+    if similar := find_similar_name(name, (it for (it,) in shared.read(_NAMES, "message"))):
         facts = f"A process waits for the similar name {_quote(similar)}."
         return f"{summary}, but for {_quote(similar)}", facts, "Use the same name in the sender and in the model."
-    if (name,) in database.execute(_NAMES, ("signal",)).fetchall():
+    if (name,) in shared.read(_NAMES, "signal"):
         return summary, "A process waits for a signal of this name.", "Broadcast a signal instead, or change the model."
     return summary, "", "Compare the name with the model's. If the messages come early, raise their time to live."
 
 
-def _compare_keys(database: sqlite3.Connection, name: str, sent: list[str], waiting: list[str]) -> tuple[str, str, str]:
+def _compare_keys(shared: SharedRows, name: str, sent: list[str], waiting: list[str]) -> tuple[str, str, str]:
     query = f"SELECT correlation_key {_WAITING} AND correlation_key IN ({', '.join('?' * len(sent))}) LIMIT 1"
     pairs = [(key, own) for key, own in pair_keys(sent, waiting) if key != own]
-    if not pairs and (same := database.execute(query, (name, *sent)).fetchone()):
+    same = shared.database.execute(query, (name, *sent)).fetchone() or [key for key in waiting if key in sent]
+    if same and not pairs:
         facts = f"An instance now waits with the key {_quote(same[0])}, but that message had expired before."
         return f"“{name}” comes too early", facts, "Publish these messages again, and raise their time to live."
     summary = f"“{name}” comes with keys that no instance waits for"
@@ -61,7 +71,7 @@ def _compare_keys(database: sqlite3.Connection, name: str, sent: list[str], wait
         listed = "; ".join(f"{_quote(key)} was sent, and {_quote(own)} is awaited" for key, own in pairs[:_SHOWN])
         advice = "Keys have to be exactly equal, also in case. Correct the sender, and publish these messages again."
         return summary, f"Some keys nearly match: {listed}.", advice
-    (count,) = database.execute(f"SELECT count(*) {_WAITING}", (name,)).fetchone()
+    count = sum(in_cell for (in_cell,) in shared.read(_COUNT, name))
     facts = f"The message name has {count_of(count, 'subscription')}, with keys such as {_quote(waiting[0])}."
     return summary, facts, "Check that the sender and the model use the same id as the key, and check the time to live."
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.times import describe_duration
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -30,4 +30,15 @@ def find_overdue_tasks(database: sqlite3.Connection, now: int) -> Iterator[Stall
             delay = describe_duration(now - since)
             explanation = f"This step has {count_of(count, 'overdue task')}. The oldest was due {delay} ago."
             advice = "Remind the assignees, hand the tasks over to others, or change their due dates."
-            yield Stall(Reason.OVERDUE_TASK, "Tasks are overdue", explanation, advice, count, since, "", place, tokens)
+            yield Stall(
+                Reason.OVERDUE_TASK,
+                "Tasks are overdue",
+                explanation,
+                advice,
+                count,
+                since,
+                "",
+                place,
+                tokens,
+                count_words=CountWords.of("overdue task"),
+            )

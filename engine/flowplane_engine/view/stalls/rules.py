@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.times import MINUTE, describe_duration
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -41,7 +41,18 @@ def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stal
             f"The engine has not fired {count_of(count, 'timer')}, due up to {describe_duration(now - since)} ago."
         )
         advice = "Check the cluster's memory and disk: the engine pauses timers while one of them is full."
-        yield Stall(Reason.OVERDUE_TIMER, "A timer is overdue", explanation, advice, count, since, "", place, tokens)
+        yield Stall(
+            Reason.OVERDUE_TIMER,
+            "A timer is overdue",
+            explanation,
+            advice,
+            count,
+            since,
+            "",
+            place,
+            tokens,
+            count_words=CountWords.of("timer"),
+        )
 
 
 def find_deadlocks(database: sqlite3.Connection, now: int) -> Iterator[Stall]:

@@ -48,7 +48,9 @@ class Shortages:
                 )
                 advice = users[0][2] if users else ""
                 advice += " Or raise the quota." if name.endswith("quota") else " Or give the cluster a larger size."
-                title = summary.format(", ".join(map(str, progress.shortages[name])))
+                title = summary.format(
+                    ", ".join(str(progress.cells.first_node + it) for it in progress.shortages[name])
+                )
                 since = self._since.get(subject, progress.now)
                 stalls[subject] = Stall(Reason.SHORTAGE, title, explanation, advice, 0, since, subject)
         self._since = {subject: stall.since for subject, stall in stalls.items()}

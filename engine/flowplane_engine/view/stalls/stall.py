@@ -98,6 +98,22 @@ class Tokens(NamedTuple):
         return count, since or 0
 
 
+class CountWords(NamedTuple):
+    """The words with which an explanation gives its count. `several` is a format."""
+
+    one: str = ""
+    several: str = ""
+
+    @classmethod
+    def of(cls, noun: str) -> CountWords:
+        """Return the words of `count_of`."""
+        return cls(f"1 {noun}", f"{{:,}} {noun}s")
+
+    def write(self, count: int) -> str:
+        """Return the words for a count."""
+        return self.one if count == 1 else self.several.format(count)
+
+
 @dataclass(frozen=True, slots=True)
 class Stall:
     """What is stuck, why, and what to do.
@@ -109,6 +125,8 @@ class Stall:
         caller_process_ids: the other processes whose instances wait for those that it holds.
         threshold_ms: how long a token waits before this stall holds it.
         instance_count, recent_count: the instances that it holds, and those that it has gained lately.
+        count_words: the part of the explanation that changes when the stalls of several cells are added up.
+        oldest_token: stands in for `tokens` outside of their cell.
     """
 
     reason: Reason
@@ -125,6 +143,8 @@ class Stall:
     threshold_ms: int = 0
     instance_count: int = 0
     recent_count: int = 0
+    count_words: CountWords = field(default_factory=CountWords)
+    oldest_token: int | None = None
 
     @property
     def weight(self) -> int:
@@ -136,6 +156,14 @@ class Stall:
         """The same for as long as this reason holds at this place."""
         place = (self.place.process_id, self.place.element_id) if self.place else ()
         return hashlib.sha256(repr((self.reason.value, self.subject + self.variant, place)).encode()).hexdigest()[:16]
+
+    def find_oldest_token(self, database: sqlite3.Connection) -> int | None:
+        """Return the token that has waited longest, if only the past shows that it waits too long."""
+        if (held := self.tokens) and self.reason in (Reason.LONG_WAIT, Reason.NO_WORKER):
+            token: int | None
+            token, _ = database.execute(held.select(f"{held.token}, min({held.since})"), held.values).fetchone()
+            return token
+        return self.oldest_token
 
     def describe(self) -> schemas.Stall:
         """Return it as JSON."""

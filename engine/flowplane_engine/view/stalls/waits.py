@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.support.times import MINUTE, describe_duration
 from flowplane_engine.view.history.jobs import JOIN_LISTENER
 from flowplane_engine.view.history.tables.gaps import list_gaps, overlaps
-from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS
+from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS, may_have_moved, name_oldest
 from flowplane_engine.view.stalls.error_messages import strip_frames
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.shared_rows import SharedRows
+from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -30,21 +31,20 @@ _ADVICE: Final = {
 }
 
 
-def find_long_waits(
-    database: sqlite3.Connection, now: int, baselines: Baselines, explained: list[Stall]
-) -> Iterator[Stall]:
+def find_long_waits(shared: SharedRows, now: int, baselines: Baselines, explained: list[Stall]) -> Iterator[Stall]:
     """Yield a stall for each such element, unless another stall there gives the reason."""
+    database = shared.database
     known = {stall.place for stall in explained}
     for process_id, element_id, role in database.execute(_CANDIDATES, (now - MIN_WAIT_MS,)).fetchall():
         place = find_place(database, process_id, element_id)
         if place in known or (baseline := baselines.find(place, now)) is None:
             continue
-        stands_still = role == "job" and _stands_still(database, now, place, baseline)
+        stands_still = role == "job" and _stands_still(shared, now, place, baseline)
         cutoff = baseline.find_cutoff(now, baseline.standstill_limit if stands_still else baseline.limit)
         tokens = Tokens("elements", "key", "waiting_since", _IS_LATE.format(steps=place.step_list), (cutoff,))
         count, since = tokens.summarize(database)
         if count:
-            summary, explanation = _explain(
+            summary, explanation, count_words = _explain(
                 baseline, count, now - since, now - baseline.last_ended_at if stands_still else 0
             )
             advice = _advise(database, tokens) or _ADVICE[role]
@@ -59,6 +59,7 @@ def find_long_waits(
                 place,
                 tokens,
                 threshold_ms=now - cutoff,
+                count_words=count_words,
             )
 
 
@@ -79,24 +80,24 @@ def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:
     return ""
 
 
-def _stands_still(database: sqlite3.Connection, now: int, place: Place, baseline: Baseline) -> bool:
+def _stands_still(shared: SharedRows, now: int, place: Place, baseline: Baseline) -> bool:
     """Return whether a queue of jobs has stopped moving. Jobs that workers hold may take as long as any before."""
+    database = shared.database
     # Jobs that began or ended in a gap leave no trace in the baseline.
     if overlaps(list_gaps(database, "history"), baseline.last_ended_at, now):
         return False
     cutoff = baseline.find_cutoff(now, baseline.standstill_limit)
     # The baseline may be a minute old.
-    if database.execute(
-        f"SELECT 1 FROM pace WHERE step IN {place.step_list} AND slot >= ?", (cutoff - MINUTE,)
-    ).fetchone():
+    if may_have_moved(shared, place, cutoff - MINUTE):
         return False
     queued = f"SELECT 1 FROM waits WHERE kind = 'job' AND state = 'ready' AND step IN {place.step_list} AND since < ?"
     return baseline.last_ended_at < cutoff and bool(database.execute(queued, (cutoff,)).fetchone())
 
 
-def _explain(baseline: Baseline, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str]:
+def _explain(baseline: Baseline, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str, CountWords]:
     if standstill_ms and waited_ms <= baseline.limit:
         summary = f"No job completed for {describe_duration(standstill_ms)}"
         waited = describe_duration(waited_ms)
-        return summary, f"The queue of {count_of(count, 'job')} has stopped moving. The oldest has waited {waited}."
-    return baseline.explain(count, "token", waited_ms)
+        explanation = f"The queue of {count_of(count, 'job')} has stopped moving. The oldest has waited {waited}."
+        return summary, explanation, CountWords.of("job")
+    return *baseline.explain(count, "token", waited_ms), name_oldest("token")

@@ -14,7 +14,8 @@ from flowplane_engine.view.history.tables.gaps import Gap, find_known_since, lis
 from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS, find_limit, has_paused
 from flowplane_engine.view.stalls.calendar import Calendar
 from flowplane_engine.view.stalls.near_misses import find_similar_name
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.shared_rows import SharedRows, share_query
+from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -35,14 +36,18 @@ SELECT DISTINCT job_type FROM workers WHERE seen_at >= ?
     AND NOT EXISTS (SELECT 1 FROM waits WHERE kind = 'job' AND name = job_type) LIMIT 500"""
 _IS_READY: Final = "kind = 'job' AND name = ? AND state = 'ready' AND step IN {steps}"
 _IS_BUSY: Final = "SELECT 1 FROM waits WHERE kind = 'job' AND name = ? AND state = 'activated' AND due > ? LIMIT 1"
+_READY_ELSEWHERE: Final = share_query("ready_jobs", _READY)
+_BUSY_ELSEWHERE: Final = share_query("busy_worker", _IS_BUSY)
+_JOBS_ELSEWHERE: Final = share_query("job_types", "SELECT DISTINCT name FROM waits WHERE kind = 'job' LIMIT 2000")
 
 
 def find_missing_workers(
-    database: sqlite3.Connection, now: int, baselines: Baselines, *, runs_connectors: bool
+    shared: SharedRows, now: int, baselines: Baselines, *, runs_connectors: bool
 ) -> Iterator[Stall]:
     """Yield a stall for each element whose jobs are ready while their type has had no worker for unusually long."""
+    database = shared.database
     gaps = list_gaps(database, "history")
-    for job_type, process_id, element_id, since in database.execute(_READY).fetchall():
+    for job_type, process_id, element_id, since in _list_ready(shared):
         is_off = job_type == REST_TYPE and not runs_connectors
         is_new = now - since < MIN_WAIT_MS
         is_connector = is_off or needs_connector_worker(job_type)
@@ -55,6 +60,8 @@ def find_missing_workers(
             periods[-1] = periods[-1][0], max(periods[-1][1], find_known_since(gaps))
         if periods and (is_new or periods[-1][1] >= now - PRESENCE_MS):
             continue
+        if shared.read_others(_BUSY_ELSEWHERE, job_type, times=(now,)) or shared.is_pending(_BUSY_ELSEWHERE, job_type):
+            continue
         place = find_place(database, process_id, element_id)
         baseline = baselines.find(place, now)
         is_job_late = baseline is not None and since < baseline.find_cutoff(now, baseline.limit)
@@ -62,7 +69,7 @@ def find_missing_workers(
         is_first_overdue = is_connector or now - since > _FIRST_WORKER_MS
         if is_job_late or (_is_absence_unusual(periods, now, gaps) if periods else is_first_overdue):
             tokens = Tokens("waits", "owner", "since", _IS_READY.format(steps=place.step_list), (job_type,))
-            count, _ = tokens.summarize(database)
+            count, own_since = tokens.summarize(database)
             if periods:
                 last = f"for {describe_duration(now - periods[-1][1])}"
             elif gaps:
@@ -71,21 +78,44 @@ def find_missing_workers(
                 last = "yet"
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."
             advice = "Start the worker, and check its job type, its endpoint and its credential."
-            if periods:
-                idle = []
-            else:
-                idle = database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
+            idle = [] if periods else _list_idle_types(shared, now)
             if is_off:
                 explanation += " The cluster's own connectors are switched off."
                 advice = "Switch them on at the page Connectors, or start your own worker for this type."
             elif is_connector:
                 explanation += " The job type belongs to a connector that is not built in."
                 advice = "This connector needs a worker: start a connector runtime, or your own worker for its type."
-            elif similar := find_similar_name(job_type, (it for (it,) in idle)):
+            elif similar := find_similar_name(job_type, idle):
                 explanation += f" A connected worker asks for the similar type “{similar[:100]}”."
                 advice = "If that worker is meant, use the same job type in it and in the model. Otherwise start one."
             summary = f"No worker for “{job_type}”"
-            yield Stall(Reason.NO_WORKER, summary, explanation, advice, count, since, job_type, place, tokens)
+            yield Stall(
+                Reason.NO_WORKER,
+                summary,
+                explanation,
+                advice,
+                count,
+                own_since,
+                job_type,
+                place,
+                tokens,
+                count_words=CountWords.of("job"),
+            )
+
+
+def _list_ready(shared: SharedRows) -> list[tuple[str, str, str, int]]:
+    """Return the type, process and element of this cell's ready jobs, with the time of the oldest one in any cell."""
+    oldest = {row[:3]: row[3] for row in shared.database.execute(_READY)}
+    for row in shared.read_others(_READY_ELSEWHERE) if oldest else ():
+        if row[:3] in oldest:
+            oldest[row[:3]] = min(oldest[row[:3]], row[3])
+    return [(*place, since) for place, since in oldest.items()]
+
+
+def _list_idle_types(shared: SharedRows, now: int) -> list[str]:
+    """Return the job types that have a connected worker, but no job."""
+    in_use = set(shared.read_others(_JOBS_ELSEWHERE))
+    return [row[0] for row in shared.database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)) if row not in in_use]
 
 
 def has_worker(database: sqlite3.Connection, job_type: str, now: int, *, runs_connectors: bool) -> bool:

@@ -7,7 +7,7 @@ from typing import Annotated, Final, Protocol, TypeAlias, TypedDict
 import msgspec
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
+from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.protocol.types import PageQuery, about
 from flowplane_engine.view.history.follower import ViewState
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
@@ -41,13 +41,10 @@ class TaskCounters:
         return row[0], msgspec.msgpack.decode(row[1], type=set[int])
 
     def advance(self, member: bytes, marks: set[int], now: int) -> int:
-        """Return a member's counter, which is raised if one of the marks is new."""
+        """Return a member's counter, which is raised if one of the marks is new. It stays when the last task goes."""
         counter, seen = self.read(member)
         if marks == seen:
             return counter
-        if not marks:
-            self._database.execute("DELETE FROM task_counters WHERE member = ?", (member,))
-            return 0
         if not marks.issubset(seen):
             # The time of this request keeps it rising after its row was deleted, and is no time of any task.
             counter = max(counter + 1, now)
@@ -68,18 +65,20 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0", "cannot announce tasks"), spread=Spread.REFUSED)
+route = Router[_Request](Since("1.8.0", "cannot announce tasks"))
 
 
-@route("GET", "task-counter", scopes=(Scope.WORK_TASKS,))
-def get_task_counter(request: _Request) -> TaskCounter:
-    """Read a counter that rises when there is new work for you."""
+class _CellCounter(TaskCounter):
+    has_tasks: bool
+
+
+def _advance(request: _Request) -> _CellCounter:
     # A manager also sees the tasks of others, so a token without that scope has a counter of its own.
     member = hashlib.sha256(f"{request.actor_id} {request.may(Scope.MANAGE_TASKS)}".encode()).digest()
     if request.view.follower.state in (ViewState.REBUILDING, ViewState.NO_SPACE):
         # The tasks that the history lacks for now would be new when they return.
-        counter, _ = request.view.task_counters.read(member)
-        return {"counter": counter}
+        counter, seen = request.view.task_counters.read(member)
+        return {"counter": counter, "has_tasks": bool(seen)}
     marks: set[int] = set()
     for name in (Inbox.MINE, Inbox.UNASSIGNED):
         newest = open_list(request, name, "newest")
@@ -88,4 +87,17 @@ def get_task_counter(request: _Request) -> TaskCounter:
         overdue.require("due < ?", request.now)
         # An overdue task has a second mark, so that it is new again.
         marks.update(-key for _, key in overdue.find(request.database, PageQuery(order="desc"), _WATCHED_TASKS))
-    return {"counter": request.view.task_counters.advance(member, marks, request.now)}
+    return {"counter": request.view.task_counters.advance(member, marks, request.common_now), "has_tasks": bool(marks)}
+
+
+def _merge_counters(_request: _Request, parts: list[_CellCounter]) -> TaskCounter:
+    if not any(part["has_tasks"] for part in parts):
+        return {"counter": 0}
+    return {"counter": max(part["counter"] for part in parts)}
+
+
+# Any change of the counter leads to a mail, also one that comes from a missing cell.
+@route("GET", "task-counter", scopes=(Scope.WORK_TASKS,), part=_advance, merge=_merge_counters, is_strict=True)
+def get_task_counter(request: _Request) -> TaskCounter:
+    """Read a counter that rises when there is new work for you."""
+    return _merge_counters(request, [_advance(request)])

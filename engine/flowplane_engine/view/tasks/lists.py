@@ -15,7 +15,8 @@ from flowplane_engine.support.times import to_datetime, to_ms
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
 from flowplane_engine.view.history.tables.task_inboxes import NEVER, Inbox
 from flowplane_engine.view.queries.business_keys import read_business_key
-from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.listing import Listing, convert_items
+from flowplane_engine.view.queries.merges import merge_pages
 from flowplane_engine.view.queries.request import ViewRequest, not_found, refusing_invalid
 from flowplane_engine.view.queries.schemas import VariableColumn
 from flowplane_engine.view.queries.variable_names import pick_column
@@ -45,7 +46,7 @@ SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = tas
 
 Columns: TypeAlias = Annotated[list[Annotated[str, msgspec.Meta(max_length=200)]], msgspec.Meta(max_length=5)]
 
-route = Router[ViewRequest](FIRST_TASKS, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_TASKS)
 
 
 class TaskQuery(PageQuery, kw_only=True):
@@ -112,7 +113,7 @@ def find_task(request: ViewRequest) -> Task:
     raise not_found("You have no such task. It may have been handed over, or its history deleted.")
 
 
-@route("GET", "tasks", scopes=(Scope.WORK_TASKS,))
+@route("GET", "tasks", scopes=(Scope.WORK_TASKS,), merge=merge_pages)
 async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     """List user tasks.
 
@@ -125,7 +126,7 @@ async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     listing = open_list(request, query.list, order)
     _add_filters(request, listing, query)
     page = listing.read(request.database, query, _ITEM)
-    page["items"] = [task for row in page["items"] if (task := _describe(request, row, caller))]
+    convert_items(page, lambda row: _describe(request, row, caller))
     if paths:
         variables = TaskVariables(request)
         names = [str(split_path(path)[0]) for path in paths]
@@ -135,7 +136,7 @@ async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     return page
 
 
-@route("GET", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,))
+@route("GET", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,), spread=Spread.BY_KEY)
 def get_task(request: ViewRequest) -> Task:
     """Read a user task."""
     return find_task(request)

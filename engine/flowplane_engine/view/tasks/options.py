@@ -10,8 +10,9 @@ from flowplane_engine.protocol.types import Input, PageQuery, about
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
+from flowplane_engine.view.queries.merges import combine_lists
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, refusing_invalid, writing
-from flowplane_engine.view.queries.variable_names import list_paths
+from flowplane_engine.view.queries.variable_names import list_paths, sort_paths
 from flowplane_engine.view.settings.store import Entries
 from flowplane_engine.view.tasks.lists import Columns, open_list
 from flowplane_engine.view.tasks.variables import TaskVariables
@@ -69,7 +70,16 @@ _Request: TypeAlias = FeatureRequest[_View]
 route = Router[_Request](Since("1.8.0", "has no columns in its task lists"), spread=Spread.REFUSED)
 
 
-@route("GET", "task-options", scopes=(Scope.WORK_TASKS,))
+def _merge_options(_request: _Request, parts: list[TaskOptions]) -> TaskOptions:
+    processes = combine_lists((part["processes"] for part in parts), "process_id")
+    return {
+        "columns": parts[0]["columns"],
+        "processes": sorted(processes, key=lambda it: it["process_id"]),
+        "variable_names": sort_paths(name for part in parts for name in part["variable_names"])[:_MAX_NAMES],
+    }
+
+
+@route("GET", "task-options", scopes=(Scope.WORK_TASKS,), merge=_merge_options)
 async def get_task_options(request: _Request) -> TaskOptions:
     """Read your columns, and the choices for your lists of tasks."""
     keys: list[int] = []
@@ -88,7 +98,7 @@ async def get_task_options(request: _Request) -> TaskOptions:
     return {
         "columns": list(chosen.columns) if chosen else [],
         "processes": [{"process_id": it, "name": title} for it, title in sorted(processes.items())],
-        "variable_names": sorted(paths, key=lambda it: (it.count("."), it.casefold(), it))[:_MAX_NAMES],
+        "variable_names": sort_paths(paths)[:_MAX_NAMES],
     }
 
 

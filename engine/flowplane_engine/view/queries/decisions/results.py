@@ -6,6 +6,7 @@ from typing import Final
 
 import msgspec
 
+from flowplane_engine.core.partitioning import MAX_PARTITIONS
 from flowplane_engine.core.records.decision_records import MAX_VALUE_BYTES, Cell, RecordedDecision
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
@@ -14,6 +15,9 @@ from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.business_keys import show_business_keys
 from flowplane_engine.view.queries.decisions import schemas
 from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.merges import (
+    merge_pages,
+)
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.stalls.incident_advice import advise
 
@@ -27,13 +31,18 @@ _STEPS: Final = """
 SELECT failure, inputs, rules, decision, id, name, version, is_table, result FROM decision_instances
 WHERE evaluation = ? ORDER BY number"""
 
-route = Router[ViewRequest](FIRST_DECISIONS, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_DECISIONS)
 
 
-@route("GET", "decision-results")
+@route("GET", "decision-results", merge=merge_pages)
 def list_decision_results(request: ViewRequest, query: schemas.DecisionResultQuery) -> Page[schemas.DecisionResult]:
     """List the results of decisions."""
     listing = Listing("decision_instances", ("evaluated_at", "rowid"), is_descending=True)
+    row = "?"
+    if request.is_part:
+        # Each cell numbers its own rows, but a position must be unique in the cluster.
+        listing.order = "evaluated_at", f"rowid * {MAX_PARTITIONS} + {request.view.cells.own - 1}"
+        row = f"? / {MAX_PARTITIONS}"
     if not query.decision:
         listing.require("(decision = root_decision OR failure NOT NULL)")
     listing.filter("id = ?", query.decision)
@@ -44,14 +53,14 @@ def list_decision_results(request: ViewRequest, query: schemas.DecisionResultQue
         listing.require(
             "owner = ? AND instance = (SELECT instance FROM elements WHERE key = ?)", query.step, query.step
         )
-    found = listing.read(request.database, query, f"{_RESULT} WHERE rowid = ?")
+    found = listing.read(request.database, query, f"{_RESULT} WHERE rowid = {row}")
     show_business_keys(request, found["items"])
     if not request.may(Scope.READ_VARIABLES):
         found["items"] = [it | {"result": None} for it in found["items"]]
     return found
 
 
-@route("GET", "decision-results/{result_key}", needs=Scope.READ_VARIABLES)
+@route("GET", "decision-results/{result_key}", needs=Scope.READ_VARIABLES, spread=Spread.BY_KEY)
 def get_decision_result(request: ViewRequest) -> schemas.DecisionResultDetail:
     """Read a decision's result, with its inputs and matched rules."""
     if not (rows := request.database.execute(_STEPS, (request.key,)).fetchall()):

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.records.decision_records import EvaluationRecorder
 from flowplane_engine.languages.dmn.evaluation import evaluate, list_in_order
@@ -13,13 +14,18 @@ from flowplane_engine.languages.feel import Context, EvaluationError, decode_jso
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Spread
-from flowplane_engine.protocol.types import Page
+from flowplane_engine.protocol.types import Json, Page
 from flowplane_engine.view.history.definitions import is_camunda7
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.decisions import schemas
 from flowplane_engine.view.queries.decisions.results import FIRST_DECISIONS, describe_outcome
 from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.merges import (
+    combine,
+    find_latest_time,
+    merge_pages,
+)
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 
 if TYPE_CHECKING:
@@ -32,10 +38,10 @@ SELECT d.key AS decision_key, d.id AS decision_id, coalesce(nullif(d.name, ''), 
     (SELECT max(evaluated_at) FROM decision_instances WHERE id = d.id) AS last_evaluated_at
 FROM decisions d JOIN decision_files f ON f.key = d.file WHERE d.key = ?"""
 
-route = Router[ViewRequest](FIRST_DECISIONS, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_DECISIONS)
 
 
-@route("GET", "decisions")
+@route("GET", "decisions", merge=partial(merge_pages, last_evaluated_at=find_latest_time))
 def list_decisions(request: ViewRequest, query: schemas.DecisionQuery) -> Page[schemas.DecisionVersion]:
     """List the latest version of each decision."""
     listing = Listing("decisions d", ("key", "key"), is_descending=True)
@@ -44,7 +50,11 @@ def list_decisions(request: ViewRequest, query: schemas.DecisionQuery) -> Page[s
     return listing.read(request.database, query, _VERSION)
 
 
-@route("GET", "decisions/{decision_key}")
+def _merge_details(_request: ViewRequest, parts: list[Json]) -> Any:
+    return combine(parts, last_evaluated_at=find_latest_time)
+
+
+@route("GET", "decisions/{decision_key}", merge=_merge_details)
 async def get_decision(request: ViewRequest) -> schemas.DecisionDetail:
     """Read a decision's table or expression."""
     version, decision = await _load(request)
@@ -55,7 +65,7 @@ async def get_decision(request: ViewRequest) -> schemas.DecisionDetail:
     return {**version, "parts": parts, "variables": list_variables(decisions)}
 
 
-@route("POST", "decisions/{decision_key}/try", credential_needs=Scope.READ, audit_name=None)
+@route("POST", "decisions/{decision_key}/try", credential_needs=Scope.READ, audit_name=None, spread=Spread.FIRST_CELL)
 async def try_decision(request: ViewRequest, body: schemas.DecisionInputs) -> schemas.DecisionOutcome:
     """Try a decision.
 
