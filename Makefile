@@ -313,7 +313,7 @@ bench-view: setup-development #: Measure the console's pages and the engine's vi
 bench-events: setup-servers #: Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
 	@$(BIN)/python -m tools.bench.events $(ARGS)
 
-bench-releases: setup-development #: Compare intake, CPU and memory with engine 1.7.0, and measure a backup (git history; 6 minutes; ARGS='--beside=COMMIT --only costs')
+bench-releases: setup-development #: Compare intake, CPU and memory with engine 1.7.0, and measure a backup (git history; 13 minutes; ARGS='--beside=COMMIT --only costs')
 	@$(BIN)/python -m tools.bench.releases $(ARGS)
 
 bench-job-limits: setup-development #: Check on three nodes that job limits hold and are used, also through a failover (3 minutes)

@@ -259,7 +259,7 @@ def _join_cells(node: Node, settings: Settings, versions: DataVersions) -> CellE
 async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
     """Make clients reconnect. They retry on the connection that they have, and a load balancer moves only new ones."""
     while node.layout.is_cluster:
-        await asyncio.sleep(_CUT_OFF_CHECK_SECONDS)
+        await node.idling.pause(_CUT_OFF_CHECK_SECONDS)
         if node.is_cut_off:
             server.drain_connections()
             node.ready_jobs.end_current_waits()

@@ -156,6 +156,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         stopped: the process id of each instance that is stopped at a budget, by its key.
         events: the event log; None until the node has asked for it.
         is_active: the view is no standby.
+        is_idle: no node has had work lately. A change of the settings ends that.
         has_current_standby: another view could take over at once.
         has_peer_with_room: another view's disk has space for all history.
         missing_nodes: since when each node that should run has been silent.
@@ -179,6 +180,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     stopped: dict[int, str] = {}
     events: Head | None = Head()
     is_active: bool = True
+    is_idle: bool = False
     has_current_standby: bool = False
     has_peer_with_room: bool = False
     missing_nodes: dict[int, int] = {}

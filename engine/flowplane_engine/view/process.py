@@ -71,6 +71,7 @@ class ViewProcess:
         self._cluster_variables: list[ClusterVariable] = []
         self._has_progress = asyncio.Event()
         self._is_chosen = asyncio.Event()
+        self._is_node_busy = asyncio.Event()
         self._is_active = asyncio.Event()
         async with await Channel.open(connection, self._reply) as channel:
             self._channel = channel
@@ -136,6 +137,8 @@ class ViewProcess:
             await self._replicator.follow()
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._is_chosen.wait(), _MIRROR_SECONDS)
+            if self._replicator.mirror.seen is not None:
+                await self._is_node_busy.wait()
         await self._replicator.run()
 
     async def _act(self, view: View) -> None:
@@ -179,6 +182,10 @@ class ViewProcess:
         self._has_progress.set()
         if progress.is_active:
             self._is_chosen.set()
+        if progress.is_idle and not progress.is_active:
+            self._is_node_busy.clear()
+        else:
+            self._is_node_busy.set()
         if self._started.done():
             self._started.result().follower.follow(progress)
             self._started.result().connectors.has_news.set()

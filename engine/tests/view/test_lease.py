@@ -12,6 +12,7 @@ from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.private import PrivateLogs
 from flowplane_engine.storage.log.server import PrivateLogServer
 from flowplane_engine.support.encryption import Cipher
+from flowplane_engine.support.idling import Idling
 from flowplane_engine.view.settings.replication.files import Files
 from flowplane_engine.view.settings.replication.replicator import Outdated, Replicator
 from tests.view.settings import drop_record
@@ -41,7 +42,9 @@ class Settings:
 def run(folder, play):
     async def serve():
         logs = PrivateLogs(PrivateLogServer(folder / "log"), {})
-        node = SimpleNamespace(layout=Layout(), is_ready=True, connect_for_view=lambda **_: logs.connect())
+        node = SimpleNamespace(
+            layout=Layout(), is_ready=True, idling=Idling(), connect_for_view=lambda **_: logs.connect()
+        )
         try:
             await logs.open()
             await play(EntryStore(node, Cipher(["key"]), folder))

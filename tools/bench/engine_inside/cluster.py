@@ -23,6 +23,7 @@ NODES = 3
 KILLS = 9
 # Longer than a restarted node takes to catch up.
 SETTLE_SECONDS = 6
+START = messages.CreateProcessInstanceRequest(bpmnProcessId="waiting", version=-1)
 
 
 def measure_cluster(template: RunningNode, options: Namespace) -> list[Figure]:
@@ -32,8 +33,8 @@ def measure_cluster(template: RunningNode, options: Namespace) -> list[Figure]:
         follower = nodes[(nodes[0].find_leader() + 1) % NODES]
         with workers(follower, ONE_TASK, streams=True):
             few = run_callers(follower, "one", 4, options.seconds)
-        leaders = [_time_outage(nodes, nodes[0].find_leader(), RunningNode.kill) for _ in range(KILLS)]
-        servers = [_time_outage(nodes, kill % NODES, RunningNode.kill_with_log_server) for kill in range(KILLS)]
+        leaders = [time_outage(nodes, nodes[0].find_leader(), RunningNode.kill) for _ in range(KILLS)]
+        servers = [time_outage(nodes, kill % NODES, RunningNode.kill_with_log_server) for kill in range(KILLS)]
     return [
         Figure("three nodes, 4 callers", few.rate, 350, "instances/s", few.describe("on a follower"), is_at_most=False),
         Figure("three nodes, p99", few.p99_ms, 40, "ms", "the same calls"),
@@ -42,14 +43,19 @@ def measure_cluster(template: RunningNode, options: Namespace) -> list[Figure]:
     ]
 
 
-def _time_outage(nodes: list[RunningNode], victim: int, kill: Callable[[RunningNode], None]) -> float:
+def time_outage(
+    nodes: list[RunningNode],
+    victim: int,
+    kill: Callable[[RunningNode], None],
+    method: str = "CreateProcessInstance",
+    request: object = START,
+) -> float:
     """Return the seconds from a kill until another node acknowledges a command, and start the victim again."""
-    request = messages.CreateProcessInstanceRequest(bpmnProcessId="waiting", version=-1)
     killed_at = time.perf_counter()
     kill(nodes[victim])
     while True:
         try:
-            nodes[(victim + 1) % NODES].call("CreateProcessInstance", request, timeout=60)
+            nodes[(victim + 1) % NODES].call(method, request, timeout=60)
             break
         except grpc.RpcError:
             time.sleep(0.01)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -45,6 +46,12 @@ def cpu_seconds(pids: list[int]) -> float:
             fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
             ticks += sum(map(int, fields[11:15]))
     return ticks / TICKS_PER_SECOND
+
+
+def read_cpu_clocks(pids: list[int]) -> float:
+    """Return the CPU time of running processes exactly. An idle one uses only a few of the ticks of `cpu_seconds`."""
+    # This is the id that `clock_getcpuclockid` returns on Linux.
+    return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)
 
 
 def memory_mb(pids: list[int], field: str = "VmRSS") -> float:

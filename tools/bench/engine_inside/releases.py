@@ -16,6 +16,7 @@ from tools.bench.engine_inside.events.client import ViewClient
 from tools.bench.engine_inside.events.intake import BATCH_SIZE, SENDERS, add_monitor, time_intake
 from tools.bench.engine_inside.events.orders import make_bodies
 from tools.bench.engine_inside.figures import Figure, table
+from tools.bench.engine_inside.idle_cluster import compare_idle_clusters
 from tools.bench.engine_inside.measuring import MAX_COST_RATIO, PAIRS, compare_cpu, start_instances, workers
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.running_node import RunningNode
@@ -110,6 +111,22 @@ def _back_up(node: RunningNode, number: int) -> None:
         raise RuntimeError(f"The backup has failed: {state}")
 
 
+def _compare_single_nodes(options: argparse.Namespace, folder: Path) -> list[Figure]:
+    figures = [compare_idle_memory(options.program, options.baseline, folder)]
+    with (
+        RunningNode([options.program], folder / "node") as node,
+        RunningNode([options.baseline], folder / "baseline") as baseline,
+    ):
+        if not options.only:
+            # The views are compared first, while they have no monitor.
+            figures += compare_views(node, baseline)
+            figures.append(compare_intake(node, baseline, options.events))
+        figures.append(compare_orders(node, baseline, options.seconds))
+    if not options.only:
+        figures.append(measure_backup(options.program, folder, options.events))
+    return figures
+
+
 def main() -> None:
     """Read the command line, measure, and print the table."""
     parser = argparse.ArgumentParser(prog="python -m benchmark.releases", description=__doc__)
@@ -117,24 +134,20 @@ def main() -> None:
     parser.add_argument("baseline", help="that of the earlier release")
     parser.add_argument("--events", type=int, default=150_000, help="how many each node gets (%(default)s)")
     parser.add_argument("--seconds", type=float, default=8, help="orders run 3 times this on each node (%(default)s)")
-    parser.add_argument("--only", choices=["costs"], help="measure only an order's CPU and a node's idle memory")
+    parser.add_argument(
+        "--only", choices=["costs", "idle"], help="costs: an order's CPU and a node's memory; idle: three idle nodes"
+    )
     options = parser.parse_args()
     if options.events < 100 * EVENTS_PER_INSTANCE or options.seconds <= 0:
         parser.error(f"--events must be at least {100 * EVENTS_PER_INSTANCE}, and --seconds above 0.")
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n", flush=True)
     with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
-        figures = [compare_idle_memory(options.program, options.baseline, Path(folder))]
-        with (
-            RunningNode([options.program], Path(folder, "node")) as node,
-            RunningNode([options.baseline], Path(folder, "baseline")) as baseline,
-        ):
-            if not options.only:
-                # The views are compared first, while they have no monitor.
-                figures += compare_views(node, baseline)
-                figures.append(compare_intake(node, baseline, options.events))
-            figures.append(compare_orders(node, baseline, options.seconds))
-        if not options.only:
-            figures.append(measure_backup(options.program, Path(folder), options.events))
+        figures = []
+        if options.only != "idle":
+            figures += _compare_single_nodes(options, Path(folder))
+        if options.only != "costs":
+            template = RunningNode([options.program], Path(folder, "cluster"))
+            figures += compare_idle_clusters(template, RunningNode([options.baseline], Path(folder, "earlier")))
     print(table(figures))
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.node.management_server import declare_route, json_response, read_number, refuse_parameter
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.node.audit.change_journal import ChangeJournal
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
@@ -36,6 +36,7 @@ class AccessRoutes:
         server: RpcServer,
         journal: ChangeJournal,
     ) -> None:
+        self.on_revocation: Callable[[], None] = lambda: None
         self._revocations = revocations
         self._verifier = verifier
         self._basic = basic
@@ -72,6 +73,7 @@ class AccessRoutes:
             yield
         except OSError as error:
             logger.error("revocations_not_stored reason=%s", error.strerror)
+        self.on_revocation()
         if self._verifier is not None:
             self._verifier.forget_tokens()
         if self._basic is not None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
@@ -49,12 +48,13 @@ class AccessSharing:
         self._journal = journal
         self._access = access
         node.serve_access = self._hear
+        access.on_revocation = node.idling.note_work
 
     async def run(self) -> None:
         """Run until cancelled. A single node returns at once."""
         told: dict[str, _Told] = {}
         while self._node.layout.is_cluster:
-            await asyncio.sleep(_CHECK_SECONDS)
+            await self._node.idling.pause(_CHECK_SECONDS)
             told = {peer: told.get(peer) or _Told() for peer in self._node.list_access_peers()}
             for place, peer in enumerate(told):
                 with suppress(NotLeader, Unavailable):
@@ -69,6 +69,7 @@ class AccessSharing:
         tokens = list(kept - told.tokens)[:_ENTRIES_PER_CALL]
         news = _News(b"" if told.revision == revision else self._revocations.encode(), missing, tokens)
         if news.revocations or missing or tokens:
+            self._node.idling.note_work()
             if await self._node.call_access(peer, msgspec.msgpack.encode(news), _CALL_SECONDS) == _KEPT:
                 told.entry_ids.update(entry.id for entry in missing)
             told.revision = revision

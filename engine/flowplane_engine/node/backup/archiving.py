@@ -123,7 +123,7 @@ class Archiver:
         while True:
             # A new leader does not know how old the last restore point is, and a move's target has none.
             while not self._is_responsible:
-                await asyncio.sleep(_POLL_SECONDS)
+                await self._node.idling.pause(_POLL_SECONDS)
             time = read_wall_ms()
             await self._archive(time)
             pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.cluster.identity import ClusterIdentity
     from flowplane_engine.node.option_values import Address
+    from flowplane_engine.support.idling import Idling
 
 logger = logging.getLogger(__name__)
 
@@ -27,11 +28,12 @@ _POLL_SECONDS: Final = 0.1
 class ClusterConnection:
     """Connects to the first server that responds, and to another one when that is lost."""
 
-    def __init__(self, addresses: Sequence[Address], identity: ClusterIdentity) -> None:
+    def __init__(self, addresses: Sequence[Address], identity: ClusterIdentity, idling: Idling) -> None:
         """Try the servers in this order."""
         self.access: LogAccess | None = None
         self._addresses = addresses
         self._identity = identity
+        self._idling = idling
         self._client: LogClient | None = None
         self._receivers: dict[str, Callable[[bytes, str], None]] = {}
         self._unsubscribers: dict[str, Callable[[], Awaitable[None]]] = {}
@@ -60,12 +62,14 @@ class ClusterConnection:
             await asyncio.sleep(_POLL_SECONDS)
         reported = ""
         while True:
-            if self.client is None:
+            if client := self.client:
+                client.adapt_pings(is_idle=self._idling.is_on)
+            else:
                 reason = await self.connect_to_any(self._addresses)
                 if reason and reason != reported:
                     logger.warning("log_servers_unreachable reason=%s", reason)
                 reported = reason
-            await asyncio.sleep(_POLL_SECONDS)
+            await self._idling.pause(_POLL_SECONDS)
 
     @asynccontextmanager
     async def subscription(self, subject: str, receive: Callable[[bytes, str], None]) -> AsyncIterator[None]:
@@ -96,7 +100,7 @@ class ClusterConnection:
         await self.close()
         reasons = []
         for address in addresses:
-            client = LogClient(_REQUEST_SECONDS)
+            client = LogClient(_REQUEST_SECONDS, on_closed=self._idling.note_work)
             try:
                 await client.connect(f"tls://{address}", USER, self._identity.password, self._identity.tls)
                 self._client = client

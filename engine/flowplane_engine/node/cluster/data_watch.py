@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from contextlib import suppress
 from http import HTTPStatus
@@ -23,6 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.management_server import Query
     from flowplane_engine.node.server.http import HttpResponse
     from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.support.idling import Idling
 
 logger = logging.getLogger(__name__)
 
@@ -100,7 +100,7 @@ class DataWatch:
             self._known_survivors.update(loss.surviving_nodes)
         return loss
 
-    async def run(self) -> None:
+    async def run(self, idling: Idling) -> None:
         """Log a loss when it is found.
 
         Raises:
@@ -112,7 +112,7 @@ class DataWatch:
             if loss is not None and not was_lost:
                 logger.error("majority_lost empty_nodes=%s surviving_nodes=%s", loss.empty_nodes, loss.surviving_nodes)
             was_lost = loss is not None
-            await asyncio.sleep(TICK_SECONDS)
+            await idling.pause(TICK_SECONDS)
         raise CannotRun(Problem.CONTINUING, "Start this node again. The cluster then continues without the lost data.")
 
     async def decide_to_continue(self, _: Query) -> HttpResponse:

@@ -1,24 +1,31 @@
 """What each node tells the others four times a second, and which nodes are alive.
 
 Heartbeats only decide how soon a node takes over and where calls are sent. Who may write is decided by the log.
+
+While all nodes say that they may idle, they send fewer heartbeats, and none counts as dead. A node that has work or
+misses a heartbeat withdraws that, so the others must answer at the usual rate, and are judged by it.
 """
 
 from __future__ import annotations
 
 from collections import Counter
+from time import monotonic
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.node.cluster.census import DataReport
 from flowplane_engine.protocol.messages import Tracing
 from flowplane_engine.protocol.roles import ViewReport
+from flowplane_engine.support.idling import IDLE_TICK_SECONDS
 
 TICK_SECONDS: Final = 0.25
 # A node is dead after this many of the observer's own ticks without a heartbeat. Counting ticks instead of time keeps a
 # node that was stalled itself from suspecting all others.
 DEAD_TICKS: Final = 5
+_OVERDUE_SECONDS: Final = IDLE_TICK_SECONDS + 1
 HEARTBEAT_SUBJECT: Final = "heartbeats"
 
 
@@ -62,6 +69,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         freeze, quiet_for: `current` and `quiet_for` of `FreezeSwitch`.
         replaced_by: see `Node`.
         shares_access: it has `Node.serve_access`.
+        may_idle: it needs no heartbeats at the usual rate. Releases before 1.8.0 always do.
     """
 
     node_id: int
@@ -88,10 +96,18 @@ class Heartbeat(msgspec.Struct, frozen=True):
     replaced_by: int = 0
     shares_access: bool = False
     data: DataReport = DataReport()
+    may_idle: bool = False
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""
         return self.replicas.get(partition) or ReplicaReport()
+
+    def without_routine(self) -> Heartbeat:
+        """Return it without what also changes on a node that has no work, such as by polls and restore points."""
+        data = replace(self.data, complete_until=0)
+        return replace(
+            self, wall_ms=0, load=0, served_jobs=frozenset(), pauses_appends=False, data=data, may_idle=False
+        )
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode
@@ -104,12 +120,29 @@ class Peers:
     def __init__(self) -> None:
         self.alive: dict[int, Heartbeat] = {}
         self._silent_ticks: Counter[int] = Counter()
+        self._heard_at: dict[int, float] = {}
+
+    @property
+    def may_idle(self) -> bool:
+        """Whether all of them agree to fewer heartbeats."""
+        return all(peer.may_idle for peer in self.alive.values())
+
+    @property
+    def has_overdue(self) -> bool:
+        """Whether one has been silent for longer than idling explains."""
+        return any(monotonic() - self._heard_at[node_id] > _OVERDUE_SECONDS for node_id in self.alive)
+
+    @property
+    def are_all_silent(self) -> bool:
+        """Whether none was heard in the time that they would take to find this node dead."""
+        return all(monotonic() - self._heard_at[node_id] > DEAD_TICKS * TICK_SECONDS for node_id in self.alive)
 
     def hear(self, heartbeat: Heartbeat) -> Heartbeat | None:
         """Record a heartbeat, and return the node's previous one."""
         previous = self.alive.get(heartbeat.node_id)
         self.alive[heartbeat.node_id] = heartbeat
         self._silent_ticks[heartbeat.node_id] = 0
+        self._heard_at[heartbeat.node_id] = monotonic()
         return previous
 
     def tick(self) -> list[Heartbeat]:

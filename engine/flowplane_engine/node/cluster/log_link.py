@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.replicated import ReplicatedLog
     from flowplane_engine.storage.versions import Origin
+    from flowplane_engine.support.idling import Idling
 
 _OWN_SERVER_ATTEMPTS: Final = 30
 
@@ -32,9 +33,10 @@ class LogLink:
         has_joined: set once the node may use the logs.
     """
 
-    def __init__(self, settings: ClusterSettings, folder: DataFolder, origin: Origin) -> None:
+    def __init__(self, settings: ClusterSettings, folder: DataFolder, origin: Origin, idling: Idling) -> None:
         layout = folder.layout
         self._folder = folder
+        self._idling = idling
         self._addresses = settings.log_servers
         self._identity = ClusterIdentity(settings, layout, origin)
         self.has_joined = asyncio.Event()
@@ -44,7 +46,7 @@ class LogLink:
         if layout.has_log_server:
             self.server = ClusterLogServer(folder, settings, self._identity)
             addresses[0] = self.server.address
-        self.connection = ClusterConnection(addresses, self._identity)
+        self.connection = ClusterConnection(addresses, self._identity, idling)
 
     @property
     def lacks_log(self) -> bool:
@@ -71,7 +73,7 @@ class LogLink:
                 await send_heartbeat()
             server.start()
             self.has_joined.set()
-            work = server.keep_running(), self.connection.stay_connected(_OWN_SERVER_ATTEMPTS)
+            work = server.keep_running(self._idling), self.connection.stay_connected(_OWN_SERVER_ATTEMPTS)
             tasks = [asyncio.create_task(coroutine) for coroutine in work]
             try:
                 done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

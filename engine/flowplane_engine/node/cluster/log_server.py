@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import errno
 import logging
 import socket
@@ -25,6 +24,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.settings import ClusterSettings
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.replicated import ReplicatedLog
+    from flowplane_engine.support.idling import Idling
 
 logger = logging.getLogger(__name__)
 
@@ -117,10 +117,10 @@ class ClusterLogServer(LogServer):
                 problem = Problem.LOG_SERVER_FAILED
             raise CannotRun(problem, f"The log server cannot be started: {error}") from error
 
-    async def keep_running(self) -> None:
+    async def keep_running(self, idling: Idling) -> None:
         """Start the server again whenever it exits. Return if it has lost its files, and must not simply start."""
         while True:
-            await asyncio.sleep(_RETRY_SECONDS if self.has_failed else _POLL_SECONDS)
+            await idling.pause(_RETRY_SECONDS if self.has_failed else _POLL_SECONDS)
             if self.is_running:
                 continue
             self.is_current = False

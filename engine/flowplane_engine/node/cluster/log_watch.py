@@ -16,6 +16,7 @@ logger = logging.getLogger(__name__)
 
 # Log servers elect a leader in 4 to 9 s. For about as long, a deposed one may still answer with an outdated end.
 ELECTION_SECONDS: Final = 12.0
+CHECK_SECONDS: Final = 2.0
 
 
 class LogWatch:
@@ -31,6 +32,7 @@ class LogWatch:
         self._answered_at: float | None = None
         self._doubted_since = 0.0
         self._failures = 0
+        self._silent_since = 0.0
 
     @property
     def has_answered(self) -> bool:
@@ -46,8 +48,7 @@ class LogWatch:
     @property
     def is_unavailable(self) -> bool:
         """Whether the servers have stopped answering for longer than an election takes."""
-        answered_at = self._answered_at
-        return answered_at is not None and self._failures > 1 and time.monotonic() - answered_at > ELECTION_SECONDS
+        return self.has_answered and self._failures > 1 and time.monotonic() - self._silent_since > ELECTION_SECONDS
 
     @property
     def has_lost_records(self) -> bool:
@@ -56,6 +57,9 @@ class LogWatch:
 
     async def check(self, *, may_create: bool) -> None:
         """Ask the servers. If they have no such log and `may_create` is true, create it."""
+        if not self._failures:
+            # An idle node asks less often, and that time says nothing about the servers.
+            self._silent_since = max(self._answered_at or 0, time.monotonic() - CHECK_SECONDS)
         try:
             has_record = await self._log.reaches_last_record()
         except LogUnavailable:

@@ -9,6 +9,8 @@ import time
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from flowplane_engine import __version__
 from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.cluster import heartbeats
@@ -20,6 +22,7 @@ from flowplane_engine.node.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJE
 from flowplane_engine.node.cluster.leadership import Leadership
 from flowplane_engine.node.cluster.log_checks import LogChecks
 from flowplane_engine.node.cluster.log_link import LogLink
+from flowplane_engine.node.cluster.log_watch import CHECK_SECONDS
 from flowplane_engine.node.cluster.replica import ClusterReplica
 from flowplane_engine.node.cluster.salvage import salvage_logs
 from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
@@ -34,6 +37,7 @@ from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.storage.log.errors import LogUnavailable
 from flowplane_engine.support.clock import EngineClock, read_wall_ms
 from flowplane_engine.support.exit_codes import Problem
+from flowplane_engine.support.idling import Idling
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.support.times import DAY
 
@@ -52,7 +56,7 @@ logger = logging.getLogger(__name__)
 _CALL_TOPIC: Final = "call"
 _VIEW_TOPIC: Final = "view"
 _ACCESS_TOPIC: Final = "access"
-_CHECK_SECONDS: Final = 2.0
+_IDLE_CHECK_TICKS: Final = 5
 _MAX_PAUSE_SECONDS: Final = 2.0
 _LAST_RESPONSES_SECONDS: Final = 3.0
 
@@ -68,14 +72,15 @@ class ClusterNode(Node):
         layout = folder.layout
         clock = EngineClock(self._read_time)
         assert cluster is not None
-        self._link = LogLink(cluster, folder, origin)
+        idling = Idling()
+        self._link = LogLink(cluster, folder, origin, idling)
         self._server = self._link.server
         self._connection = self._link.connection
         replicas = {
             partition: ClusterReplica(partition, self._connection, folder, clock, capacity)
             for partition in layout.partition_ids
         }
-        super().__init__(folder, replicas, clock, capacity)
+        super().__init__(folder, replicas, clock, capacity, idling)
         self._pauses_appends = False
         self._load = 0.0
         self._served_jobs: frozenset[int] = frozenset()
@@ -92,7 +97,8 @@ class ClusterNode(Node):
         self._time = CommonTime()
         self._calls = PeerCalls(self._connection, self._token)
         self._copies = SnapshotCopies(replicas, self._peers, self._calls)
-        self._leadership = Leadership(layout, [self._describe()])
+        self._last_news = self._describe()
+        self._leadership = Leadership(layout, [self._last_news])
         self._succession = Succession(layout.node_id, replicas)
         self._connected_ticks = 0
         self._has_news = asyncio.Event()
@@ -100,6 +106,7 @@ class ClusterNode(Node):
         self._replicas_may_run = asyncio.Event()
         for replica in replicas.values():
             replica.report_change = self._has_news.set
+            replica.log.on_use = idling.note_work
             replica.fetch_snapshot = self._copies.fetch
             replica.partition.memory_limits.find_common_format = lambda: self._leadership.common_format
 
@@ -115,6 +122,11 @@ class ClusterNode(Node):
     def is_cut_off(self) -> bool:
         """See `Node`."""
         return all(replica.watch.is_unavailable for replica in self.replicas.values())
+
+    @property
+    def may_lack_news(self) -> bool:
+        """See `Node`."""
+        return self._peers.are_all_silent
 
     @property
     def problem(self) -> str:
@@ -171,6 +183,7 @@ class ClusterNode(Node):
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """See `Node`."""
+        self.idling.note_work()
         leader = self._leadership.leaders.get(partition)
         if leader is None or leader.token == self._token:
             raise NotLeader
@@ -274,7 +287,7 @@ class ClusterNode(Node):
             await self._link.close()
 
     async def _run_tasks(self) -> None:
-        endless = [self._tick(), self._report_news(), self._check_logs(), self._data.run()]
+        endless = [self._tick(), self._report_news(), self._check_logs(), self._data.run(self.idling)]
         logs = [replica.log for replica in self.replicas.values()]
         endless.append(self._link.run(logs, self._data, self._send_heartbeat))
         replicas = [asyncio.create_task(self._run_replica(replica)) for replica in self.replicas.values()]
@@ -342,27 +355,33 @@ class ClusterNode(Node):
             replaced_by=self.replaced_by,
             shares_access=self.serve_access is not None,
             data=self._data.describe(),
+            may_idle=self.idling.is_possible and not self._pauses_appends,
         )
 
     async def _tick(self) -> None:
         while True:
             began = time.monotonic()
             used = time.thread_time()
-            await asyncio.sleep(TICK_SECONDS)
+            was_idle = self.idling.is_on
+            await self.idling.pause(TICK_SECONDS)
             self._load = (self._load + (time.thread_time() - used) / (time.monotonic() - began)) / 2
             self._served_jobs = self.ready_jobs.list_served()
             if self._connection.client:
                 self._connected_ticks += 1
             else:
                 self._connected_ticks = 0
-            for peer in self._peers.tick():
-                logger.info("node_gone node=%d", peer.node_id)
-                self._calls.give_up_on(peer.token)
-                if peer.node_id < self.layout.replicas or not peer.is_leaving:
-                    self._missing_since[peer.node_id] = read_wall_ms()
+            if not was_idle:
+                self._forget_dead_peers()
             if self._server is not None:
                 self._server.watch_disk(is_full=self.capacity.shortage is Shortage.DISK_FULL)
             await self._send_heartbeat()
+
+    def _forget_dead_peers(self) -> None:
+        for peer in self._peers.tick():
+            logger.info("node_gone node=%d", peer.node_id)
+            self._calls.give_up_on(peer.token)
+            if peer.node_id < self.layout.replicas or not peer.is_leaving:
+                self._missing_since[peer.node_id] = read_wall_ms()
 
     async def _report_news(self) -> None:
         while True:
@@ -372,12 +391,32 @@ class ClusterNode(Node):
 
     async def _send_heartbeat(self) -> None:
         self._direct_replicas()
-        await self._connection.publish(HEARTBEAT_SUBJECT, heartbeats.encode_heartbeat(self._describe()))
+        heartbeat = self._describe()
+        news = heartbeat.without_routine()
+        if news != self._last_news or not self._is_untroubled:
+            self._last_news = news
+            self.idling.note_work()
+            heartbeat = replace(heartbeat, may_idle=False)
+        if heartbeat.may_idle and self._peers.may_idle:
+            self.idling.begin()
+        else:
+            self.idling.end()
+        await self._connection.publish(HEARTBEAT_SUBJECT, heartbeats.encode_heartbeat(heartbeat))
+
+    @property
+    def _is_untroubled(self) -> bool:
+        """Whether nothing is missing that this node would have to watch closely."""
+        has_all_nodes = self._missing_since.keys().isdisjoint(range(self.layout.replicas))
+        has_all_logs = all(replica.watch.has_read_all for replica in self.replicas.values())
+        has_all_leaders = len(self._leadership.leaders) == len(self.replicas)
+        return self.is_ready and has_all_nodes and has_all_logs and has_all_leaders and not self._peers.has_overdue
 
     def _hear(self, message: bytes, _: str) -> None:
         heartbeat = heartbeats.decode_heartbeat(message)
         if heartbeat.node_id == self.layout.node_id:
             return
+        if not heartbeat.may_idle:
+            self.idling.end()
         self.hear_of_owner(heartbeat.replaced_by)
         self.freeze.follow(heartbeat.freeze)
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
@@ -420,7 +459,7 @@ class ClusterNode(Node):
                 await self._server.check([replica.log for replica in self.replicas.values()])
             if self.is_ready and all(replica.watch.has_read_all for replica in self.replicas.values()):
                 self._data.note_complete(asked_at)
-            await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
+            await self.idling.pause(CHECK_SECONDS if self.is_ready else TICK_SECONDS, _IDLE_CHECK_TICKS)
 
     async def _salvage(self, _: Query) -> HttpResponse:
         return await salvage_logs(self.replicas, list(self._peers.alive.values()), self._leadership)

@@ -90,6 +90,7 @@ class NodeStatus:
             "format": node.format,
             "state": node.state,
             "reason": node.problem or node.capacity.shortage or "",
+            "is_idle": node.idling.is_on,
             "data_loss": node.describe_loss(),
             "node_id": node.layout.first_node + node.layout.node_id,
             "nodes": [node.layout.first_node + member.node_id for member in node.members],

@@ -108,6 +108,8 @@ class EntryStore:
         return found
 
     async def _write(self, request: WriteEntries) -> Replica:
+        # The other views do not look for changes while the nodes idle.
+        self._node.idling.note_work()
         async with self._writing:
             client = await self._node.connect_for_view(writes=True)
             for after, (name, content) in enumerate(request.contents.items(), request.after):

@@ -83,6 +83,7 @@ class EventLog:
 
     async def append(self, record: bytes) -> Appended:
         """Return once a majority has a record on disk. Raises `Refused`."""
+        self._node.idling.note_work()
         self._check_disk_space()
         headers = {"Nats-Msg-Id": secrets.token_hex(8)}
         deadline = time.monotonic() + _APPEND_SECONDS
@@ -105,8 +106,9 @@ class EventLog:
             self.head = head._replace(last=max(head.last, position), size=head.size + len(record))
             self.on_change()
             # The other nodes do not wait for a node that was cut off, so the move's backup may lack this record.
-            if self._node.layout.is_cluster and not self._node.list_peer_views():
-                await asyncio.sleep(_HEARING_SECONDS)
+            heard_by = time.monotonic() + _HEARING_SECONDS
+            while self._node.may_lack_news and time.monotonic() < heard_by:
+                await asyncio.sleep(_PAUSE_SECONDS)
             self._check_freeze()
             return Appended(head.id, position, record)
         raise Refused("The log servers cannot store events now.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")

@@ -28,6 +28,7 @@ from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogDamaged
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.idling import Idling
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -49,6 +50,7 @@ class Node(ABC):
 
     Attributes:
         first_replica: the cell's lowest partition. Like every partition, it has the definitions and controls.
+        idling: only the nodes of a cluster idle, because a single node has few regular checks.
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
@@ -59,12 +61,18 @@ class Node(ABC):
     """
 
     def __init__(
-        self, folder: DataFolder, replicas: Mapping[int, Replica], clock: EngineClock, capacity: Capacity
+        self,
+        folder: DataFolder,
+        replicas: Mapping[int, Replica],
+        clock: EngineClock,
+        capacity: Capacity,
+        idling: Idling | None = None,
     ) -> None:
         self.layout = folder.layout
         self.replicas = replicas
         self.clock = clock
         self.capacity = capacity
+        self.idling = idling or Idling()
         self.first_replica = replicas[self.layout.partition_ids[0]]
         self.cells = OtherCells(self.layout)
         self.growth = PartitionGrowth(replicas, folder, self.cells)
@@ -129,6 +137,11 @@ class Node(ABC):
     @property
     def is_cut_off(self) -> bool:
         """Whether this node reaches none of the logs, while other nodes might."""
+        return False
+
+    @property
+    def may_lack_news(self) -> bool:
+        """Whether this node has heard no other for so long that they may have gone on without it."""
         return False
 
     def describe_loss(self) -> dict[str, object] | None:
@@ -284,6 +297,7 @@ class Node(ABC):
         return {partition: replica.log.last_position for partition, replica in self.replicas.items()}
 
     async def _take_snapshot(self, replica: Replica) -> int:
+        self.idling.note_work()
         requested = None
         # A snapshot starts with a batch, and only after the snapshot in progress has finished.
         while requested is None or not requested.done():

@@ -203,6 +203,7 @@ class ViewHost:
 
     async def _ask_active(self, request: ClientRequest | InboundRequest | Appended | ReadSenderKeys) -> bytes:
         """Ask the active view, after waiting for its election if needed. A read is repeated if that view fails."""
+        self._node.idling.note_work()
         deadline = time.monotonic() + RESPONSE_SECONDS
         while time.monotonic() < deadline:
             active: int | None = self._node.layout.node_id

@@ -305,6 +305,7 @@ class ViewChild:
                 progress.stopped[key] = state.instances[key].element.id
         progress.events = self._services.events.head
         progress.cells = self.map_cells()
+        progress.is_idle = node.idling.is_on
         progress.is_active = self.is_active
         progress.has_current_standby = self.has_current_standby
         progress.missing_nodes = node.list_missing_nodes()

@@ -85,6 +85,7 @@ class ViewKeeper:
             node.view_report = self._describe()
         if self.is_here:
             services.entries.on_loss = self.child.stop
+            node.idling.listeners.append(self.child.has_news.set)
             services.events.on_change = self.child.has_news.set
             for replica in node.replicas.values():
                 replica.listeners.append(lambda _: self.child.has_news.set())
@@ -197,7 +198,7 @@ class ViewKeeper:
                 with suppress(RequestFailed):
                     await self._check_role(self.look_around())
             self._node.view_report = self._describe()
-            await asyncio.sleep(TICK_SECONDS)
+            await self._node.idling.pause(TICK_SECONDS)
 
     def _check_files(self, election: Election) -> None:
         own = self._own
@@ -242,6 +243,8 @@ class ViewKeeper:
         if child.is_active and (election.active != own_id or is_unfit):
             logger.info("view_deactivated")
             child.stop()
+        if election.active is None:
+            self._node.idling.note_work()
         if election.active is not None or not self._node.is_ready:
             self._vacant_since = time.monotonic()
         is_chosen = self._node.is_ready and election.choose_successor(time.monotonic() - self._vacant_since) == own_id
@@ -295,6 +298,7 @@ class ViewKeeper:
                 await self.child.run(self._own.number)
             except Exception as error:  # noqa: BLE001 - whatever it is, the view is started again
                 logger.error("view_failed reason=%s", describe_failure(error))
+            self._node.idling.note_work()
             if self._node.layout.is_cluster and not Generation.read(self._data).number:
                 self._own = replace(self._own, number=0)
             if loop.time() - started_at > _MAX_RESTART_SECONDS:
@@ -374,6 +378,6 @@ class ViewKeeper:
                     checked_at = time.monotonic()
                     await events.truncate([view.stored_events for view in self.look_around().views.values()])
             if is_cluster or events.head is None:
-                await asyncio.sleep(self.log_poll_seconds)
+                await self._node.idling.pause(self.log_poll_seconds)
             else:
                 await asyncio.sleep(_TRUNCATION_SECONDS)

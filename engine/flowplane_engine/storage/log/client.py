@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 logging.getLogger("asyncio").addFilter(lambda record: "returning true from eof_received" not in str(record.msg))
 
 REQUEST_TIMEOUT_SECONDS: Final = 5.0
+_PING_SECONDS: Final = 1
+_IDLE_PING_SECONDS: Final = 5
 # The name in the certificate of a cluster's log servers.
 TLS_NAME: Final = "log"
 
@@ -63,7 +65,10 @@ def make_tls_context(identity_file: str) -> ssl.SSLContext:
 class LogClient:
     """A connection that never reconnects, because the caller must first check the outcome of its request."""
 
-    def __init__(self, timeout_seconds: float = REQUEST_TIMEOUT_SECONDS) -> None:
+    def __init__(
+        self, timeout_seconds: float = REQUEST_TIMEOUT_SECONDS, on_closed: Callable[[], None] = lambda: None
+    ) -> None:
+        self._on_closed = on_closed
         self._timeout_seconds = timeout_seconds
         self._client = Client()
         # Unique per connection, so that a late response to another connection is never accepted.
@@ -83,7 +88,12 @@ class LogClient:
         Raises:
             RequestFailed: the connection failed.
         """
-        remote: dict[str, Any] = {"tls": tls, "tls_hostname": TLS_NAME, "tls_handshake_first": True, "ping_interval": 1}
+        remote: dict[str, Any] = {
+            "tls": tls,
+            "tls_hostname": TLS_NAME,
+            "tls_handshake_first": True,
+            "ping_interval": _PING_SECONDS,
+        }
         try:
             async with asyncio.timeout(self._timeout_seconds):
                 await self._client.connect(
@@ -108,6 +118,11 @@ class LogClient:
     def is_connected(self) -> bool:
         """Return whether requests can be made."""
         return self._client.is_connected
+
+    def adapt_pings(self, *, is_idle: bool) -> None:
+        """Choose how often a remote server is pinged, from the next ping on."""
+        if self._client.options.get("tls"):
+            self._client.options["ping_interval"] = _IDLE_PING_SECONDS if is_idle else _PING_SECONDS
 
     async def close(self) -> None:
         """Close the connection."""
@@ -245,6 +260,7 @@ class LogClient:
                 done.set_result(None)
 
     async def _fail_all(self) -> None:
+        self._on_closed()
         for _, done in self._waiting.values():
             if not done.done():
                 done.set_exception(ConnectionResetError())

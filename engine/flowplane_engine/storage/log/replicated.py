@@ -17,6 +17,8 @@ from flowplane_engine.storage.log.errors import LogUnavailable, RecordsLost
 from flowplane_engine.storage.log.stream import READ_RECORDS, STREAM_NOT_FOUND, Log
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.storage.log.last_record import LastRecord
     from flowplane_engine.storage.log.stream import Connection
 
@@ -40,6 +42,7 @@ class ReplicatedLog(Log):
         missing_servers: those that were silent or far behind. Under load a server is often in neither set.
         may_append: cleared while a backup looks for the ends of all logs.
         is_appending: other nodes may see the next record before this one learns that it was written.
+        on_use: called before each append, and when a read has to wait for a record.
     """
 
     def __init__(self, connection: Connection, partition: int, last_record: LastRecord, replicas: int) -> None:
@@ -49,6 +52,7 @@ class ReplicatedLog(Log):
         self.current_servers: set[str] = set()
         self.missing_servers: set[str] = set()
         self.is_appending = False
+        self.on_use: Callable[[], None] = lambda: None
         self.may_append = asyncio.Event()
         self._last_record = last_record
         self._replicas = replicas
@@ -101,10 +105,12 @@ class ReplicatedLog(Log):
             except LogUnavailable:
                 await asyncio.sleep(_READ_PAUSE_SECONDS)
         while self.last_position < end:
+            self.on_use()
             await asyncio.sleep(_READ_PAUSE_SECONDS / 10)
 
     async def append(self, record: bytes) -> None:
         """See `Log`."""
+        self.on_use()
         await self.may_append.wait()
         self.is_appending = True
         try:

@@ -137,6 +137,8 @@ class Follower:
             self.cluster_variables = ClusterVariables(progress.cluster_variables)
         self._reported_at = time.monotonic()
         self._reports += 1
+        if self._client is not None:
+            self._client.adapt_pings(is_idle=progress.is_idle)
         self._has_news.set()
 
     def estimate_now(self) -> int:
