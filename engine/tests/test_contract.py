@@ -5,6 +5,7 @@ from pathlib import Path
 
 from flowplane_engine.contract_file import build_contract
 from flowplane_engine.node.camunda7.service import load_table
+from flowplane_engine.node.routes import control_routes
 from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.protocol.messages import ClientRequest, Presence, encode
 from flowplane_engine.protocol.routes.declaration import Process, Spread
@@ -30,6 +31,8 @@ def test_messages_have_the_tags_that_nodes_of_earlier_releases_know():
 def test_every_route_declares_how_it_spreads_over_cells():
     for route in [*ROUTES, *list_client_routes(), *load_table().routes]:
         possible = list(Spread) if route.process is Process.VIEW else [Spread.OWN_CELL, Spread.REFUSED]
+        if route in control_routes.list_routes():
+            possible.append(Spread.FIRST_CELL)
         assert route.spread in possible, f"{route.method} {route.path}"
     for route in ROUTES:
         assert (route.spread is Spread.ALL_CELLS) == (route.merge is not None), route.name

@@ -112,6 +112,13 @@ class Previewer:
             self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
         self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
 
+    def choose_targets(self, versions: dict[str, int]) -> None:
+        """Instead of `plan`, give the processes the versions that another node has planned for them."""
+        for _, model in self._models:
+            if isinstance(model, Process) and model.id in versions and model.id not in self.targets:
+                model.version = versions[model.id]
+                self.targets[model.id] = model, begin_preview()
+
     def check_separately(self, engine: Engine) -> None:
         """Instead of `plan`, check each file without the others, so that no file hides another one's problem."""
         state = engine.state

@@ -6,7 +6,7 @@ from http import HTTPStatus
 
 import msgspec
 
-from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.partitioning import PARTITION_SHIFT, partition_of_key
 from flowplane_engine.protocol.refusals import Refused
 
 
@@ -34,6 +34,14 @@ class CellMap(msgspec.Struct, frozen=True):
         """The own cell, or the first one while that has no definitions."""
         return self.own if self.own in self.all else self.first
 
+    @property
+    def own_keys(self) -> tuple[int, int]:
+        """The lowest and the highest key that the own cell can issue."""
+        if not self.size:
+            return 0, 2**63 - 1
+        first_partition = (self.own - 1) * self.size + 1
+        return first_partition << PARTITION_SHIFT, (first_partition + self.size << PARTITION_SHIFT) - 1
+
     def find_cell(self, key: int) -> int:
         """Return the cell that has issued a key. If none has, any cell can say so."""
         if self.size:
@@ -41,6 +49,17 @@ class CellMap(msgspec.Struct, frozen=True):
             if cell in self.all:
                 return cell
         return self.nearest
+
+
+class RowWindow(msgspec.Struct, frozen=True, array_like=True):
+    """Which of its matching rows a cell gives for a page: `count` of them, after the first `skip`.
+
+    With a `stride`, the cell gives no items, but only the position of the last row in each run of that many.
+    """
+
+    skip: int
+    count: int
+    stride: int = 0
 
 
 def refuse_without(cell: int, *, is_change: bool) -> Refused:

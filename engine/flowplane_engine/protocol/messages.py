@@ -10,7 +10,7 @@ from urllib.parse import unquote
 import msgspec
 
 from flowplane_engine.core.records.requests import ClusterVariable
-from flowplane_engine.protocol.cells import CellMap
+from flowplane_engine.protocol.cells import CellMap, RowWindow
 from flowplane_engine.protocol.connectors import ReadModels
 from flowplane_engine.protocol.entries import Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
@@ -265,6 +265,8 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     # That of the node that has checked the token. During a revocation, the view's node may have another.
     token_version: int = 0
     idempotency_key: str = ""
+    # The rows that a merge still needs from a cell, after it has seen that cell's first part.
+    window: RowWindow | None = None
     # The view of this cell answers alone. With 0, the request spreads as its route declares.
     cell: int = 0
     # The time of the view that asks for this cell's part of an answer, or 0 if the whole answer is wanted.

@@ -66,15 +66,28 @@ def add_instance(preview: MigrationPreview, checked: CheckedInstance) -> None:
         _count_notices(preview["notices"], checked)
 
 
-def _count_obstacle(obstacles: list[MigrationObstacle], checked: CheckedInstance) -> None:
+def add_preview(preview: MigrationPreview, other: MigrationPreview) -> None:
+    """Count the instances of another cell in a preview."""
+    preview["checked_count"] += other["checked_count"]
+    preview["migratable_count"] += other["migratable_count"]
+    for obstacle in other["obstacles"]:
+        example = CheckedInstance(int(obstacle["instance_key"]), obstacle["reason"])
+        _count_obstacle(preview["obstacles"], example, obstacle["count"])
+    for notice in other["notices"]:
+        found = notice["kind"], notice["element_id"], notice["message"], notice["can_renew"]
+        example = CheckedInstance(int(notice["instance_key"]), notices=[found])
+        _count_notices(preview["notices"], example, notice["count"])
+
+
+def _count_obstacle(obstacles: list[MigrationObstacle], checked: CheckedInstance, count: int = 1) -> None:
     if known := next((it for it in obstacles if it["reason"] in (checked.obstacle, _OTHER_REASONS)), None):
-        known["count"] += 1
+        known["count"] += count
     else:
         shown = checked.obstacle if len(obstacles) < _MAX_OBSTACLES else _OTHER_REASONS
-        obstacles.append({"reason": shown, "count": 1, "instance_key": str(checked.key)})
+        obstacles.append({"reason": shown, "count": count, "instance_key": str(checked.key)})
 
 
-def _count_notices(notices: list[MigrationNotice], checked: CheckedInstance) -> None:
+def _count_notices(notices: list[MigrationNotice], checked: CheckedInstance, count: int = 1) -> None:
     known = {(it["kind"], it["element_id"], it["message"], it["can_renew"]): it for it in notices}
     counted = set()
     for found in checked.notices:
@@ -92,4 +105,4 @@ def _count_notices(notices: list[MigrationNotice], checked: CheckedInstance) -> 
             notices.append(known[shown])
         counted.add(shown)
     for shown in counted:
-        known[shown]["count"] += 1
+        known[shown]["count"] += count

@@ -10,6 +10,7 @@ from flowplane_engine.protocol.key_variables import KeyVariable
 from flowplane_engine.protocol.messages import FOLDER, Section
 from flowplane_engine.view.actions.erasure.erasures import Erasures
 from flowplane_engine.view.actions.manual.first_attempts import FirstAttempts
+from flowplane_engine.view.actions.repairs.handover import Handover
 from flowplane_engine.view.actions.repairs.previews import Previews
 from flowplane_engine.view.actions.repairs.runner import RepairRunner
 from flowplane_engine.view.alerts.alerts import Alerts
@@ -114,6 +115,9 @@ class View:
             self.follower,
             node_for_repairs,
             lambda keys: self.erasures.delete(keys, settings.own_sources),
+        )
+        self.handover = Handover(
+            database, self.follower, self.cells, self.repairs, replicator.confirm if replicator else None
         )
         self.exports = Exports(database, self.follower, settings, store)
         self.sources = Sources(

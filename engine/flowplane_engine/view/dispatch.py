@@ -23,6 +23,7 @@ from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, Response
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Route
+from flowplane_engine.protocol.routes.spreading import find_only_cell
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
@@ -82,7 +83,7 @@ def _limit_steps(view: View, handler: Coroutine[Any, Any, Any]) -> Generator[Any
 async def respond_later(view: View, call: ClientRequest) -> Response:
     """Answer a client, at any route."""
     try:
-        if view.cells.are_several and not call.cell and _find_route(call)[0].merge:
+        if _needs_all_cells(view, call):
             return await _respond_for_all_cells(view, call)
         return _describe_result(view, call, await _finish(view, _begin(view, call)))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
@@ -95,6 +96,12 @@ def sends_commands(call: ClientRequest) -> bool:
         return inspect.iscoroutinefunction(_find_route(call)[0].handler)
     except Refused:
         return False
+
+
+def _needs_all_cells(view: View, call: ClientRequest) -> bool:
+    if not view.cells.are_several or call.cell or not _find_route(call)[0].merge:
+        return False
+    return find_only_cell(call, view.follower.progress.cells) != view.cells.own
 
 
 def _find_route(call: ClientRequest) -> tuple[Route[FeatureRequest[View]], str]:
@@ -193,6 +200,7 @@ def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bo
         call.idempotency_key,
         is_part=bool(call.merged_at),
         merged_at=call.merged_at,
+        call=call,
     )
 
 

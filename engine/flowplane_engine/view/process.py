@@ -156,7 +156,12 @@ class ViewProcess:
         view.exports.begin_sending()
         self._is_active.set()
         await asyncio.gather(
-            view.repairs.run(), view.alerts.run(), view.sources.run(), view.connectors.run(), view.erasures.lead()
+            view.repairs.run(),
+            view.handover.run(),
+            view.alerts.run(),
+            view.sources.run(),
+            view.connectors.run(),
+            view.erasures.lead(),
         )
 
     def _make_view(self, replicator: Replicator) -> View:

@@ -10,8 +10,9 @@ from flowplane_engine.view.actions.erasure import routes as erasure
 from flowplane_engine.view.actions.manual import events as sent_events
 from flowplane_engine.view.actions.manual import starts
 from flowplane_engine.view.actions.manual import steps as waiting_steps
+from flowplane_engine.view.actions.manual.sample import orders as sample_orders
 from flowplane_engine.view.actions.manual.sample import routes as sample
-from flowplane_engine.view.actions.repairs import batches
+from flowplane_engine.view.actions.repairs import batches, dry_runs, selection
 from flowplane_engine.view.actions.repairs import routes as repairs
 from flowplane_engine.view.alerts import routes as alerts
 from flowplane_engine.view.connectors import routes as connectors
@@ -87,10 +88,13 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     attachments.cell_route,
     events.route,
     repairs.route,
+    selection.route,
+    dry_runs.route,
     starts.route,
     sent_events.route,
     waiting_steps.route,
     sample.route,
+    sample_orders.route,
     alerts.route,
     exports.route,
     monitors.route,

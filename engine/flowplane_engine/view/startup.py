@@ -51,6 +51,7 @@ REPLICATED_TABLES: Final = (
     Table("first_attempts", 100),
     Table("task_counters", 4),
     Table("repair_items", 2000),
+    Table("repair_shares", 1),
     Table(
         "repairs",
         1,

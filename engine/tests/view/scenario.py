@@ -86,7 +86,7 @@ class ViewScenario(Scenario):
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
         call = ClientRequest(method, target, content, scopes)
         set_precondition(call, if_match)
-        response = asyncio.run(respond_later(self.view, call)) if sends_commands(call) else respond(self.view, call)
+        response = self.answer(call)
         if response.status == 200 and scopes is None:
             check_type(VIEW_TABLE.find(method, path.strip("/")).route, json.loads(response.body))
         return response
@@ -108,7 +108,10 @@ class ViewScenario(Scenario):
     def call(self, route, name="", query="", **body):
         """Make a request below /v2, as a node passes it on."""
         call = ClientRequest("GET", f"v2/{name}?{query}", json.dumps(body).encode(), None, rest_route=route)
-        return respond(self.view, call)
+        return self.answer(call)
+
+    def answer(self, call):
+        return asyncio.run(respond_later(self.view, call)) if sends_commands(call) else respond(self.view, call)
 
     def read(self, route, name="", query="", **body):
         response = self.call(route, name, query, **body)

@@ -87,7 +87,13 @@ def _read_deployment(request: Camunda7Request) -> tuple[gateway.DeployResourceRe
 
 async def _describe_processes(request: Camunda7Request, response: gateway.DeployResourceResponse) -> Json:
     """The response lacks names and tags. This node's replica has them, so a deployment needs no view."""
-    versions = (await catch_up(request.cluster.node)).engine.state.processes
+    node = request.cluster.node
+    if node.layout.cell not in node.list_cells():
+        # A cell that is being added has no definitions yet.
+        keys = [str(item.process.processDefinitionKey) for item in response.deployments if item.HasField("process")]
+        found = [await request.cluster.read_view("GET /process-definition/{id}", key) for key in keys]
+        return {definition["id"]: definition for definition in found}
+    versions = (await catch_up(node)).engine.state.processes
     described = {}
     for item in response.deployments:
         if item.HasField("process"):

@@ -2,7 +2,7 @@
 
 A fetch first takes what this node's replicas show as ready. If that is nothing, it waits among the node's other
 workers, so that a task is locked in the batch that creates it. Only the view can apply a topic's filter without
-reading the whole queue, so it names the candidates of such a topic.
+reading the whole queue, so it names the candidates of such a topic. Other cells are asked for their queues.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -24,8 +24,8 @@ from msgspec.structs import replace
 from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork
 from flowplane_engine.core.partitioning import PARTITION_SHIFT, partition_of_key
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.gateway.camunda7.commands import Fetch, LockedTask, Report
-from flowplane_engine.node.gateway.camunda7.external_tasks import make_request
+from flowplane_engine.node.gateway.camunda7.commands import Fetch, LockedTask, QueueHead, ReadQueues, Report
+from flowplane_engine.node.gateway.camunda7.external_tasks import list_heads, make_request
 from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES, HandedJob
@@ -33,7 +33,8 @@ from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.state.state import State
+    from collections.abc import Awaitable, Mapping
+
     from flowplane_engine.node.camunda7.request import Cluster
     from flowplane_engine.protocol.types import Json
 
@@ -47,7 +48,11 @@ _CALLS_AT_ONCE: Final = 4
 
 # A task with a lower rank goes first.
 _Rank: TypeAlias = tuple[int, ...]
+# By partition and topic.
+_Heads: TypeAlias = dict[int, dict[str, QueueHead]]
+_Result = TypeVar("_Result")
 
+_decode_heads = msgspec.msgpack.Decoder(dict[str, QueueHead]).decode
 _decode_tasks = msgspec.msgpack.Decoder(list[LockedTask]).decode
 
 
@@ -91,49 +96,85 @@ class Poll:
                 return tasks
 
     async def _take_ready(self, *, must_reach_all: bool) -> list[LockedTask]:
-        sources = await self._list_sources()
-        if not sources:
-            return []
-        # Once a leader is asked, its answer must be read even if the worker leaves, or the tasks would stay locked.
-        taking = self._cluster.background.start(self._take_from(sources))
-        try:
-            tasks, errors = await asyncio.shield(taking)
-        except asyncio.CancelledError:
-            taking.add_done_callback(self._release_taken)
-            raise
+        errors: list[BaseException] = []
+        tasks: list[LockedTask] = []
+        wanted = ReadQueues([fetch.topic for fetch in self._topics], self._limit)
+        now = self._node.clock.read_ms()
+        heads = {replica.id: list_heads(replica.state, wanted, now) for replica in self._node.replicas.values()}
+        if self._node.layout.cells > 1:
+            remote = self._choose_remote(heads, must_reach_all=must_reach_all)
+            heads |= await _gather({it: self._read_heads(it, wanted) for it in remote}, errors)
+        if sources := await self._list_sources(heads, errors):
+            # Once a leader is asked, its answer must be read even if the worker leaves, or the tasks would stay locked.
+            taking = self._cluster.background.start(self._take_from(sources))
+            try:
+                tasks, failures = await asyncio.shield(taking)
+            except asyncio.CancelledError:
+                taking.add_done_callback(self._release_taken)
+                raise
+            errors += failures
         for error in errors:
             if not tasks and (must_reach_all or not _is_passing(error)):
                 raise error
         return tasks
 
-    async def _list_sources(self) -> list[_Source]:
-        now = self._node.clock.read_ms()
+    def _choose_remote(self, own: _Heads, *, must_reach_all: bool) -> set[int]:
+        """Return the partitions of other cells to look at. A poll that waits relies on their offers."""
+        node = self._node
+        # A partition at its share of a job limit offers nothing, but may have the only tasks that match a filter.
+        if must_reach_all or not self._queries.keys().isdisjoint(node.first_replica.state.limited_jobs):
+            return set(node.list_used_partitions()) - own.keys()
+        chosen = set()
+        for topic in (fetch.topic for fetch in self._topics):
+            near = []
+            if topic not in self._queries:
+                node.ready_jobs.note_poll(topic)
+                heads = (of_partition[topic] for of_partition in own.values() if topic in of_partition)
+                near = [priority for head in heads if not head.is_at_limit for priority in head.priorities]
+            for partition, offer in node.ready_jobs.remote.list_offers(topic).items():
+                # Busy cells would gain nothing by swapping tasks that are equally urgent.
+                if not (offer.is_surplus and near and offer.priority <= min(near)):
+                    chosen.add(partition)
+        return chosen
+
+    async def _read_heads(self, partition: int, wanted: ReadQueues) -> dict[str, QueueHead]:
+        return _decode_heads(await self._run_on(partition, wanted))
+
+    async def _list_sources(self, heads: _Heads, errors: list[BaseException]) -> list[_Source]:
         sources = []
         for fetch in self._topics:
-            ready = []
-            at_limit = []
-            for replica in self._node.replicas.values():
-                if count := min(replica.state.count_available(fetch.topic, now), self._limit):
-                    ready.append(_Source(replica.id, fetch, _rank_first(replica.state, fetch.topic, count)))
-                elif fetch.topic in replica.state.ready_jobs:
-                    at_limit.append(_Source(replica.id, fetch, _rank_first(replica.state, fetch.topic, 1)))
+            ready: list[_Source] = []
+            at_limit: list[_Source] = []
+            for partition, of_partition in heads.items():
+                if head := of_partition.get(fetch.topic):
+                    source = _Source(partition, fetch, [(-priority,) for priority in head.priorities])
+                    (at_limit if head.is_at_limit else ready).append(source)
             if ready and fetch.topic in self._queries:
-                ready = await self._narrow(ready, self._queries[fetch.topic])
+                ready = await self._narrow(ready, errors)
                 if at_limit and not ready:
                     # The free places of a job limit are with other tasks. A partition that is asked sends for them.
-                    ready = await self._narrow(at_limit, self._queries[fetch.topic])
+                    ready = await self._narrow(at_limit, errors)
             sources += ready
         # Among equals, chance decides, so that a long queue does not starve the others.
         random.shuffle(sources)
         return sources
 
-    async def _narrow(self, sources: list[_Source], query: Json) -> list[_Source]:
-        """Return the sources of one topic with only the tasks that the view finds."""
+    async def _narrow(self, sources: list[_Source], errors: list[BaseException]) -> list[_Source]:
+        """Return the sources of one topic with only the tasks that the views of their cells find."""
+        by_cell: dict[int, list[_Source]] = {}
+        for source in sources:
+            by_cell.setdefault(self._node.layout.find_cell(source.partition), []).append(source)
+        narrowed = await _gather({cell: self._narrow_in_cell(own) for cell, own in by_cell.items()}, errors)
+        return [source for own in narrowed.values() for source in own]
+
+    async def _narrow_in_cell(self, sources: list[_Source]) -> list[_Source]:
         paused = sorted(self._node.first_replica.state.paused)
-        query = query | {"notPaused": paused, "maxResults": self._limit + _SPARE_CANDIDATES}
+        query = self._queries[sources[0].fetch.topic] | {"notPaused": paused}
+        query["maxResults"] = self._limit + _SPARE_CANDIDATES
         # Otherwise, a partition that has used up its share of a job limit could fill the list.
         query["partitionIn"] = [source.partition for source in sources]
-        candidates = await self._cluster.read_view(f"POST {CANDIDATES_PATH}", body=query)
+        key_of_cell = str(sources[0].partition << PARTITION_SHIFT)
+        candidates = await self._cluster.read_view(f"POST {CANDIDATES_PATH}", key_of_cell, query)
         narrowed = []
         for source in sources:
             own = [task for task in candidates if partition_of_key(task["key"]) == source.partition]
@@ -161,9 +202,12 @@ class Poll:
         return [task for _, task in sorted(ranked, key=itemgetter(0))], errors
 
     async def _ask(self, fetch: Fetch, partition: int, limit: int) -> list[LockedTask]:
+        return _decode_tasks(await self._run_on(partition, replace(fetch, limit=limit)))
+
+    async def _run_on(self, partition: int, command: Fetch | ReadQueues) -> bytes:
         if self._node.find_any_leader(partition) is None:
             raise Unavailable(f"Partition {partition} has no leader. Try again soon.")
-        return _decode_tasks(await self._cluster.run(partition << PARTITION_SHIFT, replace(fetch, limit=limit)))
+        return await self._cluster.run(partition << PARTITION_SHIFT, command)
 
     async def _wait(self, wait_ms: int) -> list[LockedTask]:
         requests = []
@@ -201,12 +245,15 @@ class Poll:
             await self._cluster.run(key, Report(ExternalWork(ExternalAction.UNLOCK, deadline=deadline)))
 
 
-def _rank_first(state: State, topic: str, count: int) -> list[_Rank]:
-    """Of the tasks on disk, only the highest priority is known."""
-    queue = state.ready_jobs[topic]
-    if queue.paged:
-        return [(-state.find_top_priority(topic),)] * count
-    return [(-job.priority,) for job in queue.list_first(count)]
+async def _gather(calls: Mapping[int, Awaitable[_Result]], errors: list[BaseException]) -> dict[int, _Result]:
+    """Return the results of the calls that succeed. One cell's failure must not keep the others' tasks waiting."""
+    results = {}
+    for name, result in zip(calls, await asyncio.gather(*calls.values(), return_exceptions=True), strict=True):
+        if isinstance(result, BaseException):
+            errors.append(result)
+        else:
+            results[name] = result
+    return results
 
 
 def _rank_candidate(task: Json, orders: list[Json]) -> _Rank:

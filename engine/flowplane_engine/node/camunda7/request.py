@@ -115,7 +115,7 @@ class Camunda7Request:
 
 def make_router(*scopes: Scope) -> Router[Camunda7Request]:
     """Return a router for routes that the node serves, to a token with one of these scopes."""
-    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, process=Process.NODE, scopes=scopes, spread=Spread.REFUSED)
+    return Router(FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, process=Process.NODE, scopes=scopes, spread=Spread.OWN_CELL)
 
 
 def to_stored(variables: Variables) -> bytes:

@@ -32,6 +32,7 @@ _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
 _SETTINGS: Final = frozenset({"SetJobLimit", "ChangeClusterVariable"})
+_CONTROLS: Final = frozenset({"PauseProcess", "SetLimits"})
 _MESSAGES: Final = frozenset({"PublishMessage", "CorrelateMessage"})
 _TYPES: Final[dict[str, tuple[Any, Any]]] = {
     method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
@@ -135,4 +136,9 @@ class Leaders:
             raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)
         if name in _SETTINGS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The change is stored, but has not reached all partitions yet.", RpcStatus.UNAVAILABLE)
+        # A cell that is cut off goes on running, and so must not be taken for paused.
+        if name in _CONTROLS and relay and relay.senders:
+            is_delivered = await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS, waits_for_link=False)
+            if not is_delivered:
+                raise Refused("The change is stored, but has not reached all cells yet.", RpcStatus.UNAVAILABLE)
         return response

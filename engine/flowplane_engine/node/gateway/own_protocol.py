@@ -327,6 +327,8 @@ class Removed(OwnMessage):
     count: int
     samples: list[str]
     last_key: int
+    # When a cancellation began and ended. The clock of another cell may differ from that of the asking node.
+    times: tuple[int, ...] = ()
 
 
 class PartitionPurge(OwnMessage):

@@ -68,12 +68,16 @@ class Candidates:
         """Missing values come last, whether a column ascends or descends."""
         is_backward = self._search.is_backward
         rank: _Rank = []
-        for value, (_, descends) in zip(position, self._search.order, strict=True):
+        for value, (name, descends) in zip(position, self._search.order, strict=True):
             comes_last = (value is None) != is_backward
+            compared = value
+            if name.endswith("Key") and isinstance(value, str):
+                # From the fifth partition on, keys have another digit. The view sorts them as numbers.
+                compared = len(value), value
             if descends == is_backward:
-                rank.append((comes_last, value))
+                rank.append((comes_last, compared))
             else:
-                rank.append((comes_last, _Reversed(value)))
+                rank.append((comes_last, _Reversed(compared)))
         return rank
 
 

@@ -181,6 +181,12 @@ class Node(ABC):
         """Return the cells that may have data. A cell that is still to be added is not among them."""
         return range(FIRST_CELL, self.layout.find_cell(self.growth.recorded) + 1)
 
+    def list_used_partitions(self) -> list[int]:
+        """Return the partitions of `list_cells`. Only a node that has read its logs can leave a cell out."""
+        if not self.is_ready:
+            return list(self.layout.all_partition_ids)
+        return [partition for cell in self.list_cells() for partition in self.layout.list_partitions(cell)]
+
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """Have a partition's leader on another node answer a call.
 

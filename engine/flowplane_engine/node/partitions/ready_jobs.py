@@ -64,11 +64,15 @@ class ReadyJobs:
     async def poll(self, *requests: JobRequest[T]) -> list[T]:
         """Wait for jobs of any partition. Of several requests, which must differ in their types, only one is served."""
         for request in requests:
-            if len(self._polled_at) < _MAX_SERVED_TYPES:
-                self._polled_at[digest_job_type(request.type)] = time.monotonic()
+            self.note_poll(request.type)
         if self._has_ended:
             return []
         return await self.waiters.poll(*map(Waiter, requests))
+
+    def note_poll(self, job_type: str) -> None:
+        """Count a job type as served for a moment."""
+        if len(self._polled_at) < _MAX_SERVED_TYPES:
+            self._polled_at[digest_job_type(job_type)] = time.monotonic()
 
     def check_open(self) -> None:
         """Raise `Unavailable` after `end_waits`."""

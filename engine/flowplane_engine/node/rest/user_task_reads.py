@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 # A view that is down, rebuilding or behind keeps a task list waiting this long.
 _VIEW_SECONDS: Final = 2.0
 
-route = make_router(FIRST_REST, scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS), spread=Spread.REFUSED)
+route = make_router(FIRST_REST, scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS), spread=Spread.OWN_CELL)
 
 
 @route("POST", "/user-tasks/search")

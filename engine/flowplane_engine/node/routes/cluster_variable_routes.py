@@ -13,7 +13,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Process, Router, Since, Spread
 from flowplane_engine.protocol.types import Input, about
 
-route = Router[GatewayRequest](Since("1.8.0", "has no cluster variables"), process=Process.NODE, spread=Spread.REFUSED)
+route = Router[GatewayRequest](Since("1.8.0", "has no cluster variables"), process=Process.NODE, spread=Spread.OWN_CELL)
 
 
 class ClusterVariableName(Input, kw_only=True):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import zlib
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qs
@@ -13,20 +15,28 @@ from msgspec import UNSET
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.gateway.calls.controls import MAX_SAMPLES
 from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, NewLimits, ProcessPause, Removal, Removed
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.rest.request import read_view_response
 from flowplane_engine.node.routes import cluster_variable_routes, job_limit_routes, model_routes, upload_routes
 from flowplane_engine.node.routes import control_schemas as schemas
 from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
+from flowplane_engine.node.routes.migration_checks import CHECK_TOPIC, serve_check
 from flowplane_engine.node.routes.node_requests import GatewayRequest
+from flowplane_engine.node.routes.other_cells import ask_cell, list_other_cells, refuse_unreached
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
+from flowplane_engine.node.view_host.resource_use import USE_TOPIC
 from flowplane_engine.protocol.cancellations import CancellationReport
+from flowplane_engine.protocol.messages import ClientRequest, ResourceUse, Response
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Route, Router, Since, Spread
-from flowplane_engine.protocol.routes.dialects import Dialect
-from flowplane_engine.protocol.routes.table import RouteTable
+from flowplane_engine.protocol.routes.dialects import VIEW_PREFIX, Dialect
+from flowplane_engine.protocol.routes.table import Match, RouteTable
+from flowplane_engine.storage.layout import FIRST_CELL
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,14 +48,14 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
 
 NO_STORE: Final = (("cache-control", "no-store"),)
-_CANCELLATION: Final = "processes/{process_id}/cancellation"
+_ROUTE_TOPIC: Final = "node route"
 _KEYS: Final = "[0-9]{1,18}(-[0-9]{1,18})*"
 
 
 route = Router[GatewayRequest](
     Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages"),
     process=Process.NODE,
-    spread=Spread.REFUSED,
+    spread=Spread.OWN_CELL,
 )
 
 
@@ -72,8 +82,10 @@ class ControlRoutes:
         view: AskView | None,
     ) -> None:
         self._table = RouteTable(Dialect.VIEW, list_routes())
-        self._reporter = CancellationReporter(view)
-        self._parts = handlers, node, resources, runs_connectors
+        self._node = node
+        self._parts = handlers, node, resources, runs_connectors, CancellationReporter(view)
+        node.cells.serve(_ROUTE_TOPIC, self._serve_cell)
+        node.cells.serve(CHECK_TOPIC, partial(serve_check, node))
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
         """Accept a request if its path is one of these. Raises `Refused`."""
@@ -84,26 +96,43 @@ class ControlRoutes:
                 raise Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED)
             return None
         found = match.route
-        name = match.name
-        query = head.target.partition("?")[2]
 
         async def respond(body: bytes) -> HttpResponse:
-            request = GatewayRequest(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
-            since = request.node.clock.read_ms()
+            call = ClientRequest(found.method, head.target.removeprefix(VIEW_PREFIX), body, scopes)
             try:
-                found.check_cells(request.node.layout.cells)
-                result = await found.run(request)
+                return HttpResponse(HTTPStatus.OK, await self._run(match, call), headers=NO_STORE)
             except Exception as error:  # noqa: BLE001 - the client always gets a response
                 return describe_refusal(describe_error(error, found.path), head.target)
-            if found.method != "GET":
-                request.resources.forget()
-            if found.path == _CANCELLATION and not request.read_body(schemas.Removal).dry_run:
-                self._reporter.add(CancellationReport(name, request.actor_id, since, request.node.clock.read_ms()))
-            return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result), headers=NO_STORE)
 
         if found.max_body_bytes:
             return FileResponder(respond, found.max_body_bytes)
         return respond
+
+    async def _run(self, match: Match[Route[GatewayRequest]], call: ClientRequest) -> bytes:
+        layout = self._node.layout
+        match.route.check_cells(layout.cells)
+        if match.route.spread is Spread.FIRST_CELL and layout.cell != FIRST_CELL:
+            response = await ask_cell(self._node, FIRST_CELL, _ROUTE_TOPIC, call, Response)
+            return (await read_view_response(response)).body
+        parameters = parse_qs(call.target.partition("?")[2], keep_blank_values=True)
+        request = GatewayRequest(match.name, parameters, call.body, call.scopes, *self._parts)
+        result = await match.route.run(request)
+        if call.method != "GET":
+            request.resources.forget()
+        return msgspec.json.encode(result)
+
+    async def _serve_cell(self, content: bytes) -> bytes:
+        """Answer a request whose token a node of another cell has checked."""
+        call = msgspec.msgpack.decode(content, type=ClientRequest)
+        match = self._table.find(call.method, call.path)
+        if match is None:
+            # That node runs a later release.
+            raise NotLeader
+        try:
+            response = Response(HTTPStatus.OK, await self._run(match, call))
+        except Exception as error:  # noqa: BLE001 - the client always gets a response
+            response = Response.of_refusal(describe_error(error, match.route.path))
+        return msgspec.msgpack.encode(response)
 
 
 @route("GET", "capacity", since=Since("1.7.0", "does not report its memory and disk"))
@@ -118,7 +147,7 @@ async def get_capacity(request: GatewayRequest) -> schemas.NodeCapacity:
         "memory_limit": capacity.full_bytes,
         "disk_size": request.resources.measure_disk(),
         "disk_free_size": capacity.disk.free_bytes,
-        "shortages": list(request.resources.list_shortages()),
+        "shortages": request.resources.name_all_shortages(),
     }
 
 
@@ -129,8 +158,11 @@ async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     resources = request.resources
     if not node.is_ready:
         raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+    if node.layout.cell not in node.list_cells():
+        raise Refused("This node's cell is being added. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+    others = await asyncio.gather(*(ask_cell(node, it, USE_TOPIC, None, ResourceUse) for it in list_other_cells(node)))
     limits = _describe_limits(node, msgspec.structs.asdict(node.first_replica.state.controls))
-    return {**limits, "shortages": list(resources.list_shortages()), "use": resources.measure()}
+    return {**limits, "shortages": resources.name_all_shortages(), "use": resources.measure(others=others)}
 
 
 @route("PATCH", "limits", credential_needs=Scope.ERASE)
@@ -178,7 +210,7 @@ async def _pause(request: GatewayRequest, *, is_paused: bool) -> schemas.Pause:
     return {"process_id": request.name, "is_paused": is_paused}
 
 
-@route("POST", _CANCELLATION, has_dry_run=True)
+@route("POST", "processes/{process_id}/cancellation", has_dry_run=True)
 async def cancel_process_instances(request: GatewayRequest, body: schemas.Removal) -> schemas.Removed:
     """Cancel all instances of a process."""
     return await _remove("CancelInstances", request, body, request.name, None)
@@ -208,17 +240,16 @@ async def _remove(
 ) -> schemas.Removed:
     """A preview's id has each partition's last key, so later items neither block a removal nor are removed."""
     checksum = f"{zlib.crc32(ascii((call, name, correlation_key)).encode()):08x}."
-    last_keys: dict[int, int | None] = dict.fromkeys(request.node.replicas)
+    partitions = request.node.list_used_partitions()
+    last_keys: dict[int, int | None] = dict.fromkeys(partitions)
     if body.preview_id is not UNSET:
         found = re.fullmatch(f"{re.escape(checksum)}({_KEYS})", body.preview_id)
         keys = found[1].split("-") if found else []
         last_keys = {partition_of_key(key): key for key in map(int, keys)}
-        if last_keys.keys() != request.node.replicas.keys():
+        if last_keys.keys() != set(partitions):
             raise Refused("This preview_id is not from a dry run of the same request. Nothing was changed.")
-    parts: list[Removed] = [
-        await request.handlers[call](Removal(partition, name, correlation_key, last_key, body.dry_run))
-        for partition, last_key in last_keys.items()
-    ]
+    removals = [Removal(partition, name, correlation_key, key, body.dry_run) for partition, key in last_keys.items()]
+    parts = await _ask_partitions(call, request, removals)
     samples = []
     if request.may(Scope.READ):
         for part in parts:
@@ -228,3 +259,30 @@ async def _remove(
         "samples": samples[:MAX_SAMPLES],
         "preview_id": checksum + "-".join(str(part.last_key) for part in parts),
     }
+
+
+async def _ask_partitions(call: str, request: GatewayRequest, removals: list[Removal]) -> list[Removed]:
+    """If one partition fails, the error says what the earlier ones have removed."""
+    node = request.node
+    for cell in list_other_cells(node):
+        if not node.cells.reaches(cell):
+            raise refuse_unreached(cell)
+    is_dry_run = removals[0].is_dry_run
+    since = node.clock.read_ms()
+    parts: list[Removed] = []
+    try:
+        for removal in removals:
+            part = await request.handlers[call](removal)
+            parts.append(part)
+    except (Refused, *NODE_ERRORS) as error:
+        count = sum(part.count for part in parts)
+        if is_dry_run or not count:
+            raise
+        refusal = describe_error(error, call)
+        detail = f"The request has removed {count:,} so far. Repeat it for the rest. The next partition said: {refusal}"
+        raise Refused(detail, refusal.status, refusal.title, is_partly_done=True) from None
+    finally:
+        if call == "CancelInstances" and parts and not is_dry_run:
+            times = [since, node.clock.read_ms(), *(time for part in parts for time in part.times)]
+            request.cancellations.add(CancellationReport(request.name, request.actor_id, min(times), max(times)))
+    return parts

@@ -63,7 +63,7 @@ class Limits(TypedDict):
 
 
 class NodeCapacity(TypedDict):
-    """The bytes of the node that answers, and the shortages of any node. Every node holds the same instances."""
+    """The bytes of the node that answers, and the shortages of any node. The nodes of a cell hold the same data."""
 
     memory_size: int
     memory_limit: int | None
@@ -73,7 +73,7 @@ class NodeCapacity(TypedDict):
 
 
 class LimitsWithUse(Limits):
-    """The limits, and what uses the responding node's memory and disk."""
+    """The limits, and what uses the responding node's memory and disk, added to one node of each other cell."""
 
     shortages: list[str]
     use: ResourceUse

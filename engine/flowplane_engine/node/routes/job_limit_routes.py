@@ -14,7 +14,7 @@ from flowplane_engine.protocol.types import Input, about
 
 _Count: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about(nullable=True)] | None
 
-route = Router[GatewayRequest](Since("1.8.0", "has no job limits"), process=Process.NODE, spread=Spread.REFUSED)
+route = Router[GatewayRequest](Since("1.8.0", "has no job limits"), process=Process.NODE, spread=Spread.OWN_CELL)
 
 
 class LimitedType(Input, kw_only=True):

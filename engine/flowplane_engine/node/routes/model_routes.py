@@ -3,40 +3,31 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from base64 import b64decode, b64encode
-from concurrent.futures import ThreadPoolExecutor
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, cast
+from typing import Final, cast
 
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.node.routes.migration_checks import READER, check_instances
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
 from flowplane_engine.previews import schemas
 from flowplane_engine.previews.bundles import choose_dialect, collect_bundle, read_deployed, runs_as_camunda7
 from flowplane_engine.previews.changes import show_text
-from flowplane_engine.previews.instances import MigrationCheck
 from flowplane_engine.previews.preview import Previewer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router, Since, Spread
 
-if TYPE_CHECKING:
-    from flowplane_engine.node.partitions.node import Node
-
-# Flowplane waits 12 s for a response.
-_MIGRATION_SECONDS: Final = 4.0
-_SLICE_SECONDS: Final = 0.002
-# There is one thread, so that many previews slow down commands no more than a single preview does.
-_READER: Final = ThreadPoolExecutor(1, "preview")
 # The settings of all connectors contain this text. In a UTF-16 file, it has zero bytes between its letters.
 _CONNECTOR: Final = b"io.camunda:"
 
-route = Router[GatewayRequest](FIRST_RESOURCES, process=Process.NODE, spread=Spread.REFUSED)
+# Only the first partition knows all versions that have existed, and numbers the next ones.
+route = Router[GatewayRequest](FIRST_RESOURCES, process=Process.NODE, spread=Spread.FIRST_CELL)
 
 
 @route(
@@ -159,7 +150,7 @@ async def _preview(
     previewer = Previewer(files, choice)
     loop = asyncio.get_running_loop()
     forms = [form.content for form in node.first_replica.state.resources.forms.values()]
-    await loop.run_in_executor(_READER, previewer.read, forms)
+    await loop.run_in_executor(READER, previewer.read, forms)
     for name, content in files.items():
         if uses_connectors(content) and not request.runs_connectors():
             previewer.warn(name, [SWITCHED_OFF])
@@ -168,23 +159,9 @@ async def _preview(
         previewer.check_separately(first.engine)
         return previewer.result
     previewer.plan(first.engine, first.memory_limits.find_common_format())
-    is_complete = not body.problems_only and await _check_instances(node, previewer)
+    is_complete = not body.problems_only and await check_instances(node, previewer.targets, files, choice)
     for _, result in previewer.targets.values():
         result["is_complete"] = is_complete
     if not body.problems_only:
-        await loop.run_in_executor(_READER, previewer.compare)
+        await loop.run_in_executor(READER, previewer.compare)
     return previewer.result
-
-
-async def _check_instances(node: Node, previewer: Previewer) -> bool:
-    """Return whether all instances were checked. A node has every partition's state, so it asks no other."""
-    resumed_at = started_at = time.monotonic()
-    for replica in list(node.replicas.values()):
-        engine = replica.partition.engine
-        for _ in MigrationCheck(engine, previewer.targets).run():
-            if time.monotonic() > resumed_at + _SLICE_SECONDS:
-                await asyncio.sleep(0)
-                resumed_at = time.monotonic()
-                if resumed_at > started_at + _MIGRATION_SECONDS or replica.partition.engine is not engine:
-                    return False
-    return node.is_ready

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
 
 
@@ -23,3 +24,4 @@ class GatewayRequest(Request):
     node: Node
     resources: ResourceMeter
     runs_connectors: Callable[[], bool]
+    cancellations: CancellationReporter

@@ -21,7 +21,7 @@ from flowplane_engine.protocol.types import Input, Opaque, about
 
 _MAX_BODY_BYTES: Final = MAX_ATTACHMENT_BYTES * 3 // 2
 
-route = Router[GatewayRequest](FIRST_ATTACHMENTS, process=Process.NODE, spread=Spread.REFUSED)
+route = Router[GatewayRequest](FIRST_ATTACHMENTS, process=Process.NODE, spread=Spread.OWN_CELL)
 
 
 class DocumentUpload(Input, kw_only=True):

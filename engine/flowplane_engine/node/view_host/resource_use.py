@@ -11,6 +11,8 @@ from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.state.listings import list_roots
 from flowplane_engine.core.tables.process_versions import MODEL_FACTOR
@@ -19,13 +21,18 @@ from flowplane_engine.node.partitions.capacity import return_free_memory
 from flowplane_engine.protocol.messages import ATTACHMENT_QUOTA, MESSAGE_QUOTA, MessageUse, ProcessUse, ResourceUse
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.node import Node
 
+USE_TOPIC: Final = "resource use"
+_CHANGE_TOPIC: Final = "changed use"
+_SHORTAGES_FACT: Final = "shortages"
 _NEARLY_FULL_SHARE: Final = 0.9
 _MAX_ROWS: Final = 20
+_MAX_ROWS_OF_A_CELL: Final = 1000
+_SIZE: Final = attrgetter("size")
 _MAX_NAME_LENGTH: Final = 1000
 # No command runs during a measurement, so a costly one is used for this many times as long as it took.
 _REUSE_FACTOR: Final = 50
@@ -41,7 +48,7 @@ _FOLDERS: Final = {
 
 
 class ResourceMeter:
-    """Measures this node. Every node holds the same instances and messages."""
+    """Measures this node. Every node of a cell holds the same instances and messages."""
 
     def __init__(self, node: Node, folder: Path) -> None:
         self._node = node
@@ -51,9 +58,19 @@ class ResourceMeter:
         self._reuse_seconds = 0.0
         self._disk_bytes = 0
         self._disk_due_at = 0.0
+        node.cells.serve(USE_TOPIC, self._serve_cell)
+        node.cells.serve(_CHANGE_TOPIC, self._hear_of_change)
+        node.cells.share(_SHORTAGES_FACT, lambda: ",".join(self.list_shortages()).encode())
+
+    def name_all_shortages(self) -> list[str]:
+        """Return the shortages of all cells that this node reaches."""
+        names = list(self.list_shortages())
+        for report in self._node.cells.reports.values():
+            names += report.facts.get(_SHORTAGES_FACT, b"").decode().split(",")
+        return list(dict.fromkeys(filter(None, names)))
 
     def list_shortages(self) -> dict[str, list[int]]:
-        """Return the nodes that have each shortage. A nearly full quota affects the whole cluster, and has no nodes."""
+        """Return the nodes that have each shortage. A nearly full quota affects the whole cell, and has no nodes."""
         shortages: dict[str, list[int]] = {}
         for member in self._node.members:
             if member.shortage:
@@ -79,22 +96,35 @@ class ResourceMeter:
         return self._disk_bytes
 
     def forget(self) -> None:
-        """Have the next call measure again."""
+        """Have the next call measure again, also in the other cells."""
         self._use = None
+        self._node.cells.tell_all(_CHANGE_TOPIC, b"")
 
-    def measure(self, max_age_seconds: float = 0) -> ResourceUse:
-        """Return the use of memory and disk. A recent measurement is reused."""
+    async def _hear_of_change(self, _content: bytes) -> bytes:
+        self._use = None
+        return b""
+
+    def measure(self, max_age_seconds: float = 0, others: Sequence[ResourceUse] = ()) -> ResourceUse:
+        """Return the use of memory and disk, added to that of other cells. A recent measurement is reused."""
+        return _add_uses([self._measure_whole(max_age_seconds), *others])
+
+    async def _serve_cell(self, _content: bytes) -> bytes:
+        return msgspec.msgpack.encode(self._measure_whole(0))
+
+    def _measure_whole(self, max_age_seconds: float) -> ResourceUse:
         if self._use is None or time.monotonic() - self._measured_at > max(max_age_seconds, self._reuse_seconds):
             return_free_memory()
             started_at = time.process_time()
             capacity = self._node.capacity
             states = self._node.list_states()
+            # What is small in one cell may be among the largest of all cells together.
+            rows = _MAX_ROWS if self._node.layout.cells == 1 else _MAX_ROWS_OF_A_CELL
             files = [resource.content for resource in states[0].resources.by_key.values()]
             self._use = ResourceUse(
                 memory_size=capacity.memory_bytes,
                 memory_limit=capacity.full_bytes,
-                processes=_measure_processes(states),
-                messages=_measure_messages(states),
+                processes=_keep_notable(_measure_processes(states), rows),
+                messages=heapq.nlargest(rows, _measure_messages(states), key=_SIZE),
                 unreceived_size=sum(state.messages.unreceived_bytes for state in states),
                 version_count=len(files) + len(states[0].processes),
                 models_size=sum(state.processes.size + MODEL_FACTOR * sum(map(len, files)) for state in states),
@@ -113,7 +143,6 @@ class ResourceMeter:
 
 
 def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
-    """Return the largest processes, and all that are paused or have a stopped instance."""
     uses: dict[str, ProcessUse] = {}
     for state in states:
         for key in state.processes:
@@ -135,8 +164,13 @@ def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
             if root.tree_size > use.largest_size:
                 use.largest_key = str(root.key)
                 use.largest_size = root.tree_size
-    ranked = sorted(uses.values(), key=attrgetter("size"), reverse=True)
-    return [use for rank, use in enumerate(ranked) if rank < _MAX_ROWS or use.is_paused or use.stopped_count]
+    return list(uses.values())
+
+
+def _keep_notable(uses: Iterable[ProcessUse], count: int) -> list[ProcessUse]:
+    """Return the largest processes, and all that are paused or have a stopped instance."""
+    ranked = sorted(uses, key=_SIZE, reverse=True)
+    return [use for rank, use in enumerate(ranked) if rank < count or use.is_paused or use.stopped_count]
 
 
 def _measure_messages(states: Sequence[State]) -> list[MessageUse]:
@@ -154,7 +188,7 @@ def _measure_messages(states: Sequence[State]) -> list[MessageUse]:
                 uses[message.name] = use
             use.count += 1
             use.size += message.size
-    return heapq.nlargest(_MAX_ROWS, uses.values(), key=attrgetter("size"))
+    return list(uses.values())
 
 
 def _measure_files(folder: Path) -> dict[str, int]:
@@ -166,3 +200,48 @@ def _measure_files(folder: Path) -> dict[str, int]:
             with suppress(OSError):
                 sizes[kind] += Path(parent, name).stat().st_size
     return dict(sizes.most_common())
+
+
+def _add_uses(uses: list[ResourceUse]) -> ResourceUse:
+    """Add the uses of one node from each cell."""
+    disk_sizes: Counter[str] = Counter()
+    for use in uses:
+        disk_sizes.update(use.disk_sizes)
+    return ResourceUse(
+        memory_size=sum(use.memory_size for use in uses),
+        memory_limit=sum(use.memory_limit or 0 for use in uses) or None,
+        processes=_keep_notable(_add_processes(row for use in uses for row in use.processes), _MAX_ROWS),
+        messages=heapq.nlargest(_MAX_ROWS, _add_messages(row for use in uses for row in use.messages), key=_SIZE),
+        # The quota of these messages holds for each cell, so the fullest one counts.
+        unreceived_size=max(use.unreceived_size for use in uses),
+        version_count=max(use.version_count for use in uses),
+        models_size=sum(use.models_size for use in uses),
+        disk_free_size=min(use.disk_free_size for use in uses),
+        disk_sizes=dict(disk_sizes.most_common()),
+        document_count=sum(use.document_count for use in uses),
+        documents_size=sum(use.documents_size for use in uses),
+    )
+
+
+def _add_processes(rows: Iterable[ProcessUse]) -> Iterable[ProcessUse]:
+    totals: dict[str, ProcessUse] = {}
+    for row in rows:
+        total = totals.setdefault(row.process_id, ProcessUse(row.process_id, is_paused=row.is_paused))
+        total.count += row.count
+        total.size += row.size
+        total.paged_size += row.paged_size
+        total.stopped_count += row.stopped_count
+        if row.largest_size > total.largest_size:
+            total.largest_key = row.largest_key
+            total.largest_size = row.largest_size
+    return totals.values()
+
+
+def _add_messages(rows: Iterable[MessageUse]) -> Iterable[MessageUse]:
+    totals: dict[str, MessageUse] = {}
+    for row in rows:
+        total = totals.setdefault(row.name, MessageUse(row.name))
+        total.count += row.count
+        total.size += row.size
+        total.paged_size += row.paged_size
+    return totals.values()

@@ -123,7 +123,7 @@ class ViewChild:
         self._is_connected = asyncio.Event()
         self._knows_cells = False
         self._asked_at: float | None = None
-        self._reached_limits = ReachedLimits()
+        self._reached_limits = ReachedLimits(node)
         self._sent_variables: list[ClusterVariable] | None = None
         self._timeline = node.freeze.timeline
         node.freeze.listeners.append(self._follow_freeze)
@@ -295,7 +295,7 @@ class ViewChild:
         else:
             progress.use = None
         progress.paused = states[0].controls.paused
-        progress.at_limit = self._reached_limits.list_types(states, progress.now)
+        progress.at_limit = self._reached_limits.list_types(progress.now)
         # A node that loads its state has no variables for a moment, and the view must keep the last ones.
         if node.is_ready and states[0].cluster_variables.rows is not self._sent_variables:
             progress.cluster_variables = states[0].cluster_variables.rows

@@ -88,7 +88,8 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     Attributes:
         path: below the dialect's prefix, with variable segments in braces, as in "instances/{instance_key}".
-        spread: every route must declare it. A node's handler has `OWN_CELL` or `REFUSED`.
+        spread: every route must declare it. A node's handler cannot have `BY_KEY` or `ALL_CELLS`, and can have
+            `FIRST_CELL` only in `node.routes`.
         is_internal: no client reaches this handler of the view. A node calls it, or the view of another cell.
         scopes: a token with scopes needs one of these. None admits every valid token.
         needs: a scope that a token needs in addition.

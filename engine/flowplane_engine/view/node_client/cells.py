@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import zlib
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 from urllib.parse import quote
@@ -60,19 +60,38 @@ class CellViews:
         """Return the cell that has issued a key."""
         return self._read_map().find_cell(key)
 
+    def divide(self, keys: Iterable[int]) -> dict[int, list[int]]:
+        """Return keys by the cells that have issued them, each in their given order."""
+        cells = self._read_map()
+        divided: dict[int, list[int]] = {}
+        for key in keys:
+            divided.setdefault(cells.find_cell(key), []).append(key)
+        return divided
+
     async def ask(self, cell: int, request: ClientRequest, seconds: float = _SECONDS) -> Response:
         """Return what one cell's view answers alone, or a 503. With cell 0, the request spreads like a client's."""
         assert self._send is not None
         return await self._send(AskCell(msgspec.structs.replace(request, cell=cell, progress=None), seconds))
 
-    async def call(self, cell: int, route: str, body: object = None, name: str = "", *, changes: bool = False) -> bytes:
+    async def call(
+        self,
+        cell: int,
+        route: str,
+        body: object = None,
+        name: str = "",
+        *,
+        changes: bool = False,
+        may_lag: bool = False,
+    ) -> bytes:
         """Return the JSON of a route below /v2, once that view has all acknowledged commands. Raises `Refused`.
 
         A request that `changes` something is never repeated, and is replicated before its response.
+        One that `may_lag` waits for the commands only as long as a request below /view/v1 does.
         """
         content = b"" if body is None else msgspec.json.encode(body)
         target = f"{REST_TARGET}{quote(name, safe='')}?"
         request = ClientRequest("POST" if changes else "GET", target, content, None, rest_route=route)
+        request.may_lag = may_lag
         return read_content(await self.ask(cell, request))
 
     async def call_others(

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.protocol.cancellations import REPORT_ROUTE, CancellationReport
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.queries.merges import take_first
 from flowplane_engine.view.queries.request import ViewRequest
 
 if TYPE_CHECKING:
     import sqlite3
 
+    from flowplane_engine.protocol.cells import CellMap
     from flowplane_engine.view.queries.schemas import Intervention
 
 # A row without an instance says who has started a repair. One without an element concerns the whole instance.
@@ -44,14 +46,29 @@ WHERE i.key = ?1 AND NOT {_IS_UNDONE} AND (i.is_partial OR done_at > i.started_a
 ORDER BY done_at, n.id"""
 _DELETE_ORPHANS: Final = f"""
 DELETE FROM interventions WHERE {_IS_UNDONE} OR done_at < ? AND iif(
-    instance IS NULL, repair NOT IN (SELECT id FROM repairs), instance NOT IN (SELECT key FROM instances))"""
+    instance IS NULL, repair NOT IN (SELECT id FROM repairs),
+    instance BETWEEN ? AND ? AND instance NOT IN (SELECT key FROM instances))"""
+_OF_OTHER_CELLS: Final = f"""
+SELECT id, instance, element, kind, actor, done_at FROM interventions
+WHERE (instance BETWEEN 0 AND ? - 1 OR instance > ?) AND NOT {_IS_UNDONE}"""
 # A node repeats a report that got no answer.
 _ADD_CANCELLED: Final = f"""
 INSERT INTO interventions SELECT NULL, key, NULL, 'cancel', ?, ended_at, NULL FROM instances
 WHERE +process_id = ? AND state = 'canceled' AND caller IS NULL AND ended_at BETWEEN ? AND ? AND NOT EXISTS (
     SELECT 1 FROM interventions WHERE instance = key AND kind = 'cancel' AND NOT {_IS_UNDONE}) LIMIT 100000"""
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, merge=take_first)
+
+
+class ForeignIntervention(NamedTuple):
+    """A row about an instance of another cell. It stays in this table only until that cell has it."""
+
+    id: int
+    instance: int
+    element: int | None
+    kind: str
+    actor: str | None
+    done_at: int
 
 
 def record_intervention(request: ViewRequest, kind: str, instance: int, element: int | None = None) -> None:
@@ -67,9 +84,9 @@ def has_starter(database: sqlite3.Connection, instance: int) -> bool:
     return bool(database.execute(query, (instance,)).fetchone())
 
 
-def record_repair(request: ViewRequest, repair: int) -> None:
+def record_repair(database: sqlite3.Connection, repair: int, actor_id: str | None, now: int) -> None:
     """Note who has started a repair."""
-    _add(request.database, None, None, "repair", request.actor_id, request.view.follower.progress.now, repair)
+    _add(database, None, None, "repair", actor_id, now, repair)
 
 
 def record_repaired(database: sqlite3.Connection, repair: int, instance: int, elements: list[int], time: int) -> None:
@@ -91,6 +108,26 @@ def record_cancellation(request: ViewRequest) -> None:
     database.execute(_TRIM, (MAX_INTERVENTIONS,))
 
 
+def list_foreign(database: sqlite3.Connection, cells: CellMap) -> list[ForeignIntervention]:
+    """Return what was done through this cell to the instances of others."""
+    return [ForeignIntervention(*row) for row in database.execute(_OF_OTHER_CELLS, cells.own_keys)]
+
+
+def adopt_foreign(database: sqlite3.Connection, rows: list[ForeignIntervention]) -> None:
+    """Store the rows that another cell has handed over. It repeats them if it gets no answer."""
+    query = "SELECT 1 FROM interventions WHERE (instance, element, kind, actor, done_at) IS (?, ?, ?, ?, ?)"
+    with transaction(database):
+        for row in rows:
+            is_second_start = row.kind == "start" and has_starter(database, row.instance)
+            if not is_second_start and not database.execute(query, row[1:]).fetchone():
+                _add(database, *row[1:], None)
+
+
+def delete_foreign(database: sqlite3.Connection, rows: list[ForeignIntervention]) -> None:
+    """Delete the rows that their cell has confirmed."""
+    database.executemany("DELETE FROM interventions WHERE id = ?", [(row.id,) for row in rows])
+
+
 def _add(database: sqlite3.Connection, instance: int | None, *columns: object) -> None:
     database.execute("INSERT INTO interventions VALUES (NULL, ?, ?, ?, ?, ?, ?)", (instance, *columns))
     database.execute(_TRIM_INSTANCE, (instance, MAX_OF_AN_INSTANCE))
@@ -102,6 +139,6 @@ def list_interventions(database: sqlite3.Connection, instance: int, element: int
     return read_rows(database, _LIST, (instance, element))
 
 
-def delete_orphans(database: sqlite3.Connection, as_of: int) -> None:
+def delete_orphans(database: sqlite3.Connection, as_of: int, cells: CellMap) -> None:
     """Delete what a restore has undone, and what has outlived its instance. The history must be whole up to `as_of`."""
-    database.execute(_DELETE_ORPHANS, (as_of - MINUTE,))
+    database.execute(_DELETE_ORPHANS, (as_of - MINUTE, *cells.own_keys))

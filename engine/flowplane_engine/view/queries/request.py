@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from flowplane_engine.protocol.key_variables import KeyVariable
-    from flowplane_engine.protocol.messages import ViewSettings
+    from flowplane_engine.protocol.messages import ClientRequest, ViewSettings
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
@@ -91,6 +91,7 @@ class FeatureRequest(Request, Generic[_View_co]):
         is_part: the result is one cell's part, which goes to the route's `merge`.
         merged_at: the time of the view that merges the parts, or 0.
         missing_cells: for `merge`, the cells that have not answered.
+        call: the request as it has arrived, with which a merge can ask a cell again.
     """
 
     view: _View_co
@@ -101,6 +102,7 @@ class FeatureRequest(Request, Generic[_View_co]):
     is_part: bool = False
     merged_at: int = 0
     missing_cells: tuple[int, ...] = ()
+    call: ClientRequest | None = None
 
     @property
     def common_now(self) -> int:

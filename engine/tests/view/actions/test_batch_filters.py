@@ -2,7 +2,6 @@
 
 import pytest
 from flowplane_engine.protocol.messages import ClientRequest
-from flowplane_engine.view.dispatch import respond
 from tests.languages.bpmn.build import call, end, process, service_task, start
 from tests.view.scenario import ViewScenario
 
@@ -34,7 +33,7 @@ def scenario():
 )
 def test_a_filter_that_would_lose_a_condition_is_refused(scenario, conditions):
     call = ClientRequest("POST", "v2/", f'{{"filter": {conditions}}}'.encode(), None, rest_route=CANCEL)
-    assert respond(scenario.view, call).status == 400
+    assert scenario.answer(call).status == 400
 
 
 @pytest.mark.parametrize(

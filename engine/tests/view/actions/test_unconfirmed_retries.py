@@ -8,6 +8,7 @@ from flowplane_engine.core.records.freeze import FROZEN_REASON
 from flowplane_engine.protocol.messages import Response
 from flowplane_engine.view.actions.repairs.actions import Retry
 from flowplane_engine.view.actions.repairs.runner import RepairRunner
+from flowplane_engine.view.actions.repairs.shares import RepairOrigin, RepairShare
 from flowplane_engine.view.node_client.client import NodeClient
 from tests.languages.bpmn.build import end, exclusive, process, start, when
 from tests.view.scenario import ViewScenario
@@ -24,7 +25,7 @@ class RetryScenario(ViewScenario):
         super().__init__(process(start(), exclusive("check"), when("=total < 0"), end()))
         self.key = self.start({"total": 2})
         self.runner = RepairRunner(self.database, self.view.follower, NodeClient(self._answer), None)
-        self.repair = self.runner.add(RETRY, [self.key], "ada")
+        self.repair = self.runner.add(RepairShare(RETRY, [self.key]), {}, RepairOrigin("ada", None, self.now))
         self.planned = self.runner._plan(RETRY, self.repair, self.key)
 
     async def _answer(self, _command):

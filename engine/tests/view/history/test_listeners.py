@@ -6,6 +6,7 @@ import pytest
 from flowplane_engine.protocol.messages import Response
 from flowplane_engine.view.actions.repairs.actions import Cancel, Move
 from flowplane_engine.view.actions.repairs.runner import RepairRunner
+from flowplane_engine.view.actions.repairs.shares import RepairOrigin, RepairShare
 from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.node_client.client import NodeClient
 from tests.languages.bpmn import build as b
@@ -94,7 +95,7 @@ def test_a_repair_does_not_fail_because_listeners_take_long(action, status, stat
         return Response(status, b'{"detail":"No leader."}')
 
     runner, key = RepairRunner(scenario.database, scenario.view.follower, NodeClient(send), None), scenario.start()
-    repair = runner.add(action, [key], "ada")
+    repair = runner.add(RepairShare(action, [key]), {}, RepairOrigin("ada", None, scenario.now))
     asyncio.run(runner._carry_out(action, repair, key, runner._plan(action, repair, key)))
     scenario.view.follower.as_of = scenario.now + 60_000
     runner._check(action, repair, key, scenario.now, scenario.engine.state.last_key)

@@ -177,5 +177,5 @@ def test_the_past_goes_with_its_instance(is_erased):
         remove_instances(database, None, [key])
     else:
         list(retention.delete_old(database, 2 * scenario.now))
-        delete_orphans(database, 2 * scenario.now)
+        delete_orphans(database, 2 * scenario.now, scenario.view.follower.progress.cells)
     assert not any(count_rows(scenario, it) for it in tables)

@@ -93,9 +93,11 @@ class ControlCalls:
         removed = Removed(0, list(map(str, keys[:MAX_SAMPLES])), last_key)
         if request.is_dry_run:
             removed.count = len(keys)
+        since = partition.read_ms()
         # The newest instances are cancelled first and at once, before a process that starts itself has a successor.
         while keys and not request.is_dry_run:
             removed.count += await partition.submit(partition.engine.cancel_instances, keys)
+        removed.times = since, partition.read_ms()
         await partition.wait_for_disk()
         return removed
 

@@ -43,6 +43,20 @@ class LockedTask(msgspec.Struct, array_like=True):
     content: bytes
 
 
+class ReadQueues(_Command):
+    """Asks what a fetch of `limit` tasks would find. It returns a `QueueHead` for each topic that has ready tasks."""
+
+    topics: list[str]
+    limit: int
+
+
+class QueueHead(msgspec.Struct, array_like=True):
+    """The priorities of a topic's first ready tasks on one partition. At its share of a job limit, it names one."""
+
+    priorities: list[int]
+    is_at_limit: bool
+
+
 class Lock(_Command):
     """Locks one external task."""
 
@@ -110,6 +124,7 @@ class Evaluate(_Command):
 
 Command: TypeAlias = (
     Fetch
+    | ReadQueues
     | Lock
     | Report
     | ReadErrorDetails

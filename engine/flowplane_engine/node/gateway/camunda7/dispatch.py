@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 _HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[bytes]]]] = {
     commands.Fetch: external_tasks.fetch_tasks,
+    commands.ReadQueues: external_tasks.read_queues,
     commands.Lock: external_tasks.lock_task,
     commands.Report: external_tasks.report,
     commands.ReadErrorDetails: external_tasks.read_error_details,

@@ -11,7 +11,15 @@ from flowplane_engine.core.commands.external_tasks import ExternalAction, Extern
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select
-from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, LockedTask, ReadErrorDetails, Report
+from flowplane_engine.node.gateway.camunda7.commands import (
+    Fetch,
+    Lock,
+    LockedTask,
+    QueueHead,
+    ReadErrorDetails,
+    ReadQueues,
+    Report,
+)
 from flowplane_engine.node.gateway.camunda7.instances import read_business_key
 from flowplane_engine.node.partitions.waiters import JobRequest
 from flowplane_engine.protocol.camunda7.names import write_definition_id, write_moment
@@ -19,6 +27,7 @@ from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.core.engine import Engine
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import Job
     from flowplane_engine.node.gateway.own_protocol import Camunda7Call
     from flowplane_engine.node.partitions.partition import Partition
@@ -36,6 +45,27 @@ def make_request(fetch: Fetch, wait_ms: int = 0) -> JobRequest[LockedTask]:
 async def fetch_tasks(partition: Partition, _call: Camunda7Call, command: Fetch) -> bytes:
     """Lock the tasks that are ready now."""
     return msgspec.msgpack.encode(await partition.jobs.poll(make_request(command)))
+
+
+async def read_queues(partition: Partition, _call: Camunda7Call, command: ReadQueues) -> bytes:
+    """Describe the ready tasks to a node of another cell, which has no replica of this partition."""
+    async with partition.reading() as state:
+        return msgspec.msgpack.encode(list_heads(state, command, partition.read_ms()))
+
+
+def list_heads(state: State, wanted: ReadQueues, now: int) -> dict[str, QueueHead]:
+    """Return the first ready tasks of each topic. Of the tasks on disk, only the highest priority is known."""
+    heads = {}
+    for topic in wanted.topics:
+        if topic in state.ready_jobs:
+            available = min(state.count_available(topic, now), wanted.limit)
+            queue = state.ready_jobs[topic]
+            if queue.paged:
+                priorities = [state.find_top_priority(topic)] * (available or 1)
+            else:
+                priorities = [job.priority for job in queue.list_first(available or 1)]
+            heads[topic] = QueueHead(priorities, is_at_limit=not available)
+    return heads
 
 
 async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> bytes:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.view.actions.erasure.search import has_cases
-from flowplane_engine.view.actions.repairs.runner import STOPPED
+from flowplane_engine.view.actions.repairs.shares import STOPPED
 from flowplane_engine.view.history.retention import delete_instances
 from flowplane_engine.view.history.tables.database import measure_bytes, transaction
 from flowplane_engine.view.monitors.cases import Cases, StepId

@@ -25,6 +25,8 @@ from flowplane_engine.view.queries.request import FeatureRequest, ReadSide
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from flowplane_engine.view.actions.repairs.handover import Handover
+
 _KEPT_MS: Final = 2 * DAY
 # For this long, the engine itself recognizes a repeated start.
 _START_KEPT_MS: Final = HOURS_REMEMBERED * HOUR
@@ -38,6 +40,7 @@ class ReplayedResult(dict[str, Any]):
 
 class _View(ReadSide, Protocol):
     attempts: FirstAttempts
+    handover: Handover
 
 
 ManualRequest: TypeAlias = FeatureRequest[_View]

@@ -31,7 +31,8 @@ SELECT s.name, coalesce(start_message, (SELECT name FROM waits WHERE owner = s.d
     AND +kind = 'signal'))
 FROM steps s LEFT JOIN step_details USING (id) WHERE s.process_id = ? AND s.element_id = ? AND s.definition = ?"""
 
-route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.REFUSED)
+# A repeat must reach the cell that remembers the first attempt.
+route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.FIRST_CELL)
 
 
 @route("GET", "definitions/{definition_key}/start-options")
@@ -81,6 +82,7 @@ async def start_instance(request: ManualRequest, body: schemas.InstanceStart) ->
     key = int(started["processInstanceKey"])
     if not has_starter(request.database, key):
         record_intervention(request, "start", key)
+        await request.view.handover.deliver_interventions([key])
     return {"instance_key": str(key)}
 
 

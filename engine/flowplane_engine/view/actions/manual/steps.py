@@ -42,7 +42,7 @@ _HOW_TO_CONTINUE: Final = {
     "condition": "This is a condition. Set the variables that it reads.",
 }
 
-route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.REFUSED)
+route = Router[ManualRequest](schemas.FIRST_RUNS, spread=Spread.BY_KEY)
 
 
 @route("GET", "instances/{instance_key}/waits")

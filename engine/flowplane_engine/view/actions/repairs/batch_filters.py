@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.searches.operators import read_tests
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
+from flowplane_engine.view.actions.repairs.selection import check_count
 from flowplane_engine.view.queries.searches.operators import Bindings
 
 if TYPE_CHECKING:
@@ -27,8 +28,8 @@ def select_keys(
         _check_group(resource, group)
     (source,) = resource.sources
     query = f"SELECT DISTINCT {resource.key[0]} FROM {source} WHERE {where} AND {scope} LIMIT {MAX_INSTANCES + 1}"
-    if len(keys := sorted(key for (key,) in database.execute(query, values))) > MAX_INSTANCES:
-        raise Refused(f"More than {MAX_INSTANCES:,} instances match. Narrow the filter, such as by time.")
+    keys = sorted(key for (key,) in database.execute(query, values))
+    check_count(len(keys))
     return keys
 
 

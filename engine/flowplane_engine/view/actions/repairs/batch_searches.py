@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from flowplane_engine.view.actions.repairs.runner import STOPPED, UNFINISHED
+from flowplane_engine.view.actions.repairs.shares import STOPPED, UNFINISHED, count_items, has_items
 from flowplane_engine.view.queries.searches.operators import KEY, TIME
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, choice, column, json_value, word
 
@@ -21,12 +21,17 @@ _TYPE: Final = choice(
         **dict.fromkeys(("RESUME_PROCESS_INSTANCE", "SUSPEND_PROCESS_INSTANCE", "UPDATE_JOB"), ""),
     }
 )
-_ITEMS: Final = "FROM repair_items WHERE repair = r.id"
-_STATE: Final = f"""CASE WHEN r.stopped_at THEN 'CANCELED'
-    WHEN EXISTS (SELECT 1 {_ITEMS} AND state = 'suspended') THEN 'SUSPENDED'
-    WHEN EXISTS (SELECT 1 {_ITEMS} AND state IN ({UNFINISHED})) THEN 'ACTIVE' ELSE 'COMPLETED' END"""
-_END: Final = f"""CASE {_STATE} WHEN 'COMPLETED' THEN coalesce((SELECT max(changed_at) {_ITEMS}), r.created_at)
-    ELSE r.stopped_at END"""
+# A cell that has not confirmed a stop may still be changing instances.
+_AWAITS_CELL: Final = "EXISTS (SELECT 1 FROM repair_shares WHERE repair = r.id AND unfinished AND NOT stopped)"
+_STATE: Final = f"""CASE WHEN r.stopped_at AND NOT {_AWAITS_CELL} THEN 'CANCELED'
+    WHEN {has_items("suspended")} THEN 'SUSPENDED'
+    WHEN {has_items("unfinished")} THEN 'ACTIVE' ELSE 'COMPLETED' END"""
+_CHANGED_AT: Final = """(SELECT max(changed_at) FROM (SELECT changed_at FROM repair_items WHERE repair = r.id
+    UNION ALL SELECT changed_at FROM repair_shares WHERE repair = r.id))"""
+_END: Final = f"""CASE {_STATE} WHEN 'COMPLETED' THEN coalesce({_CHANGED_AT}, r.created_at)
+    WHEN 'CANCELED' THEN r.stopped_at END"""
+_TOTAL: Final = " + ".join(map(count_items, ("unfinished", "succeeded", "failed", "skipped")))
+_COMPLETED: Final = f"{count_items('succeeded')} + {count_items('skipped')} - {count_items('stopped')}"
 _WAS_STOPPED: Final = f"message IS '{STOPPED}'"
 
 BATCHES: Final = Searchable(
@@ -46,11 +51,9 @@ BATCHES: Final = Searchable(
         "endDate": column(_END, TIME),
         "actorType": column("NULL"),
         "actorId": column("nullif(r.requested_by, '')"),
-        "operationsTotalCount": ResultMember(f"(SELECT count(*) {_ITEMS})", int),
-        "operationsFailedCount": ResultMember(f"(SELECT count(*) {_ITEMS} AND state = 'failed')", int),
-        "operationsCompletedCount": ResultMember(
-            f"(SELECT count(*) {_ITEMS} AND state IN ('succeeded', 'skipped') AND NOT {_WAS_STOPPED})", int
-        ),
+        "operationsTotalCount": ResultMember(_TOTAL, int),
+        "operationsFailedCount": ResultMember(count_items("failed"), int),
+        "operationsCompletedCount": ResultMember(_COMPLETED, int),
         "errors": json_value("'[]'"),
     },
 )

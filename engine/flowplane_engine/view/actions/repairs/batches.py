@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import Annotated, Any, Final
 
 import msgspec
 
@@ -14,19 +14,27 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, SEARCH, Forwarding, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Key
-from flowplane_engine.view.actions.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
+from flowplane_engine.view.actions.repairs.actions import (
+    Cancel,
+    Delete,
+    DeleteEvaluation,
+    Migrate,
+    Modify,
+    Move,
+    Retry,
+    StoredAction,
+)
 from flowplane_engine.view.actions.repairs.batch_filters import select_keys
 from flowplane_engine.view.actions.repairs.batch_searches import BATCH_ITEMS, BATCHES
-from flowplane_engine.view.actions.repairs.routes import RepairRequest, add_repair
+from flowplane_engine.view.actions.repairs.routes import RepairRequest, add_repair, confirm_state
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
+from flowplane_engine.view.actions.repairs.selection import make_share
+from flowplane_engine.view.actions.repairs.shares import RepairShare
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
+from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.searches.decisions import DECISION_INSTANCES
 from flowplane_engine.view.queries.searches.instances import INSTANCES
-from flowplane_engine.view.queries.searches.pages import get, search
-
-if TYPE_CHECKING:
-    from flowplane_engine.view.actions.repairs.actions import StoredAction
-    from flowplane_engine.view.queries.searches.resource import Searchable
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 
 _RUNS: Final = "i.state = 'active'"
 _HAS_INCIDENT: Final = "i.key IN (SELECT instance FROM incidents WHERE ended_at IS NULL)"
@@ -36,11 +44,20 @@ _EVALUATIONS_OF_FILE: Final = "SELECT DISTINCT evaluation FROM decision_instance
 _DEPLOYED: Final = """
 SELECT 1 FROM definitions LEFT JOIN definition_details USING (key) WHERE key = :key AND deleted_at IS NULL
 UNION ALL SELECT 1 FROM decision_files WHERE key = :key"""
+# What each kind of batch operation searches, and which of those it applies to.
+_TARGETS: Final = {
+    Cancel: (INSTANCES, f"{_RUNS} AND i.caller IS NULL"),
+    Retry: (INSTANCES, _SHOWS_INCIDENT),
+    Migrate: (INSTANCES, _RUNS),
+    Modify: (INSTANCES, _RUNS),
+    Delete: (INSTANCES, f"NOT {_RUNS}"),
+    DeleteEvaluation: (DECISION_INSTANCES, "1"),
+}
 _Id = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 # A filter can test variables, so each route with a filter also needs the scope for searches.
 _BY_FILTER: Final = Forwarding(required=("filter",), is_change=True)
 
-route = Router[RepairRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.REFUSED)
+route = Router[RepairRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.FIRST_CELL)
 
 
 class _Selection(msgspec.Struct):
@@ -65,12 +82,20 @@ class _Modification(msgspec.Struct, rename="camel"):
     move_instructions: Annotated[list[_ElementPair], msgspec.Meta(min_length=1, max_length=100)]
 
 
-def _start(action: StoredAction, scope: str, request: RepairRequest, resource: Searchable = INSTANCES) -> object:
-    return _add(request, action, select_keys(request.database, resource, request.read_body(_Selection).filter, scope))
+async def _start(action: StoredAction, request: RepairRequest) -> object:
+    request.read_body(_Selection)
+    return await _add(request, action, await _select_share.run_in_all(request, action))
 
 
-def _add(request: RepairRequest, action: StoredAction, keys: list[int]) -> object:
-    batch = get(BATCHES, replace(request, name=str(add_repair(request, action, keys))))
+@CellRoute(route, "/batch-matches", reads_body=True)
+def _select_share(request: RepairRequest, action: StoredAction) -> RepairShare:
+    resource, scope = _TARGETS[type(action)]
+    keys = select_keys(request.database, resource, request.read_body(_Selection).filter, scope)
+    return make_share(request, action, keys)
+
+
+async def _add(request: RepairRequest, action: StoredAction, shares: dict[int, RepairShare]) -> object:
+    batch = get(BATCHES, replace(request, name=str(await add_repair(request, action, shares))))
     return {name: batch[name] for name in ("batchOperationKey", "batchOperationType")}
 
 
@@ -82,12 +107,12 @@ def _add(request: RepairRequest, action: StoredAction, keys: list[int]) -> objec
     audit_name="start_repair",
     forwarding=Forwarding(required=("filter", "migrationPlan"), is_change=True),
 )
-def _migrate(request: RepairRequest) -> object:
+async def _migrate(request: RepairRequest) -> object:
     plan = request.read_body(_Migration).migration_plan
     key = plan.target_process_definition_key
     if not request.database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
         raise Refused(f"No process with the key {key} is deployed. Nothing was changed.")
-    return _start(Migrate(definition_key=key, elements=_read_pairs(plan.mapping_instructions or [])), _RUNS, request)
+    return await _start(Migrate(definition_key=key, elements=_read_pairs(plan.mapping_instructions or [])), request)
 
 
 @route(
@@ -98,11 +123,9 @@ def _migrate(request: RepairRequest) -> object:
     audit_name="start_repair",
     forwarding=Forwarding(required=("filter", "moveInstructions"), is_change=True),
 )
-def _modify(request: RepairRequest) -> object:
+async def _modify(request: RepairRequest) -> object:
     pairs = _read_pairs(request.read_body(_Modification).move_instructions)
-    return _start(
-        Modify(moves=[Move(source=source, target=target) for source, target in pairs.items()]), _RUNS, request
-    )
+    return await _start(Modify(moves=[Move(source=source, target=target) for source, target in pairs.items()]), request)
 
 
 def _read_pairs(pairs: list[_ElementPair]) -> dict[str, str]:
@@ -112,29 +135,40 @@ def _read_pairs(pairs: list[_ElementPair]) -> dict[str, str]:
 
 
 @route("POST", "/process-instances/{key}/incident-resolution", scopes=(Scope.WRITE_INSTANCES,), forwarding=CHANGE)
-def _resolve_incidents_of(request: RepairRequest) -> object:
+async def _resolve_incidents_of(request: RepairRequest) -> object:
+    cell = request.view.cells.find_cell(int(request.name))
+    return await _add(request, Retry(), await _select_incidents.run_in_each(request, {cell: None}))
+
+
+@CellRoute(route, "/instance-incidents")
+def _select_incidents(request: RepairRequest, _: None) -> RepairShare:
     """These are the incidents that a search in the instance shows, so also those of the instances that it calls."""
     get(INSTANCES, request)
     query = f"SELECT i.key FROM {WITH_CALLED.format('SELECT ?')} i WHERE {_HAS_INCIDENT}"
-    return _add(request, Retry(), [key for (key,) in request.database.execute(query, (request.key,))])
+    return make_share(request, Retry(), [key for (key,) in request.database.execute(query, (request.key,))])
 
 
 @route("POST", "/resources/{key}/deletion", is_internal=True)
-def _delete_history(request: RepairRequest) -> object:
+async def _delete_history(request: RepairRequest) -> object:
     """Start to delete what a deleted resource has left, if anything. For a deployed one, only check the amount."""
     database = request.database
-    key = request.key
-    query = _ENDED_OF_PROCESS
     action = Delete()
-    if not database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
-        query = _EVALUATIONS_OF_FILE
+    if not database.execute("SELECT 1 FROM definitions WHERE key = ?", (request.key,)).fetchone():
         action = DeleteEvaluation()
-    keys = sorted(it for (it,) in database.execute(f"{query} LIMIT {MAX_INSTANCES + 1}", (key,)))
-    if len(keys) > MAX_INSTANCES:
+    shares = await _select_history.run_in_all(request, action)
+    count = sum(len(share.instances) for share in shares.values())
+    if count > MAX_INSTANCES:
         raise Refused(f"Its history has more than {MAX_INSTANCES:,} instances. First delete some by batch operations.")
-    if keys and not database.execute(_DEPLOYED, {"key": key}).fetchone():
-        return _add(request, action, keys)
+    if count and not database.execute(_DEPLOYED, {"key": request.key}).fetchone():
+        return await _add(request, action, shares)
     return None
+
+
+@CellRoute(route, "/resource-history")
+def _select_history(request: RepairRequest, action: Delete | DeleteEvaluation) -> RepairShare:
+    query = _EVALUATIONS_OF_FILE if isinstance(action, DeleteEvaluation) else _ENDED_OF_PROCESS
+    rows = request.database.execute(f"{query} LIMIT {MAX_INSTANCES + 1}", (request.key,))
+    return RepairShare(action, sorted(key for (key,) in rows))
 
 
 def _find_unfinished(request: RepairRequest) -> int:
@@ -146,24 +180,30 @@ def _find_unfinished(request: RepairRequest) -> int:
 @route(
     "POST", "/batch-operations/{name}/cancellation", scopes=(Scope.WRITE,), audit_name="stop_repair", forwarding=CHANGE
 )
-def _cancel(request: RepairRequest) -> None:
-    request.view.repairs.stop(_find_unfinished(request))
+async def _cancel(request: RepairRequest) -> None:
+    batch = _find_unfinished(request)
+    request.view.repairs.stop(batch)
+    await confirm_state(request, batch)
 
 
 @route("POST", "/batch-operations/{name}/suspension", scopes=(Scope.WRITE,), forwarding=CHANGE)
-def _suspend(request: RepairRequest) -> None:
-    request.view.repairs.suspend(_find_unfinished(request))
+async def _suspend(request: RepairRequest) -> None:
+    batch = _find_unfinished(request)
+    request.view.repairs.suspend(batch)
+    await confirm_state(request, batch)
 
 
 @route("POST", "/batch-operations/{name}/resumption", scopes=(Scope.WRITE,), forwarding=CHANGE)
-def _resume(request: RepairRequest) -> None:
-    request.view.repairs.suspend(_find_unfinished(request), is_suspended=False)
+async def _resume(request: RepairRequest) -> None:
+    batch = _find_unfinished(request)
+    request.view.repairs.suspend(batch, is_suspended=False)
+    await confirm_state(request, batch)
 
 
 route.add(
     "POST",
     "/process-instances/cancellation",
-    partial(_start, Cancel(), f"{_RUNS} AND i.caller IS NULL"),
+    partial(_start, Cancel()),
     scopes=(Scope.WRITE,),
     needs=Scope.READ_INSTANCES,
     audit_name="start_repair",
@@ -172,7 +212,7 @@ route.add(
 route.add(
     "POST",
     "/process-instances/incident-resolution",
-    partial(_start, Retry(), _SHOWS_INCIDENT),
+    partial(_start, Retry()),
     scopes=(Scope.WRITE,),
     needs=Scope.READ_INSTANCES,
     audit_name="start_repair",
@@ -181,7 +221,7 @@ route.add(
 route.add(
     "POST",
     "/process-instances/deletion",
-    partial(_start, Delete(), f"NOT {_RUNS}"),
+    partial(_start, Delete()),
     scopes=(Scope.ERASE,),
     needs=Scope.READ_INSTANCES,
     audit_name="start_erasure",
@@ -190,7 +230,7 @@ route.add(
 route.add(
     "POST",
     "/decision-instances/deletion",
-    partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),
+    partial(_start, DeleteEvaluation()),
     scopes=(Scope.ERASE,),
     needs=Scope.READ_INSTANCES,
     audit_name="start_erasure",
@@ -210,4 +250,5 @@ route.add(
     partial(search, BATCH_ITEMS),
     scopes=(Scope.READ_INSTANCES, Scope.WRITE),
     forwarding=SEARCH,
+    **IN_ALL_CELLS,
 )

@@ -4,10 +4,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.view.actions.repairs.actions import Migrate, Retry, VariableAction
+from flowplane_engine.view.actions.repairs.migration_previews import find_sources, preview_migration
+from flowplane_engine.view.actions.repairs.retry_previews import count_unserved_jobs, list_missing_workers
+from flowplane_engine.view.actions.repairs.schemas import DryRun, InstanceChange, NewRepair, Sample
+from flowplane_engine.view.actions.repairs.selection import narrow_action, read_repair
+from flowplane_engine.view.actions.repairs.variable_previews import MAX_PREVIEWED, preview_changes
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.business_keys import show_identity
+from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.instances import INSTANCE
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.tokens import describe_tokens
 from flowplane_engine.view.queries.variable_filters import count_other_types, excludes_any, read_condition, read_values
 from flowplane_engine.view.stalls.stall import count_of
@@ -16,45 +27,116 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.view.actions.repairs.previews import Previews
-    from flowplane_engine.view.actions.repairs.schemas import DryRun
-    from flowplane_engine.view.queries.request import ViewRequest
     from flowplane_shared.conditions import VariableCondition
 
 _SAMPLES: Final = 10
 _TOKENS: Final = 3
 
+route = Router[ViewRequest]()
 
-def describe_preview(
-    request: ViewRequest, previews: Previews, instances: list[int], variable_filters: list[str]
-) -> DryRun:
-    """Return the answer to a dry run, and remember its instances."""
-    conditions = [read_condition(text) for text in variable_filters]
-    by_name = {it.variable + it.members: it for it in conditions}
-    samples = []
-    for key in instances[:_SAMPLES] if request.may(Scope.READ) else ():
-        variables = [
-            {"name": name, "value": value}
-            for name, condition in by_name.items()
-            for value in read_values(request.database, key, condition)
-        ]
-        details = {"tokens": describe_tokens(request, key, _TOKENS), "variables": variables}
-        samples += [row | details for row in read_rows(request.database, INSTANCE, (key,))]
-    for sample in samples:
-        show_identity(request, sample)
-    return {
+
+class _Previewed(msgspec.Struct):
+    """A cell's own instances, and the first ones of the whole repair."""
+
+    own: list[int]
+    first: list[int]
+
+
+class _DryRunPart(msgspec.Struct):
+    """What one cell knows of a repair.
+
+    Attributes:
+        effects: for each condition, whether it excludes an instance, and how many have a value of another type.
+        sources: the definition of each instance that would migrate.
+    """
+
+    samples: dict[int, Sample]
+    effects: list[tuple[bool, int]]
+    changes: dict[int, InstanceChange] | None = None
+    unserved_jobs: dict[str, int] = {}
+    sources: dict[int, int] = {}
+
+
+async def preview_repair(request: ViewRequest, previews: Previews, body: NewRepair, instances: list[int]) -> DryRun:
+    """Return the answer to a dry run, and remember its instances. Raises `Refused`."""
+    cells = request.view.cells
+    first = instances[:MAX_PREVIEWED]
+    divided = cells.divide(instances)
+    # The warnings are also about the instances that a filter has not selected.
+    asked = cells.all if body.filter else list(divided) or [cells.own]
+    found = await _read_part.run_in_each(request, {cell: _Previewed(divided.get(cell, []), first) for cell in asked})
+    parts = list(found.values())
+    conditions = _read_conditions(body)
+    warnings: list[str] = []
+    for place, condition in enumerate(conditions):
+        warnings += _warn(condition, [part.effects[place] for part in parts])
+    preview: DryRun = {
         "instance_count": len(instances),
         "conditions": [it.describe() for it in conditions],
-        "samples": samples,
-        "warnings": [text for it in conditions for text in _warn(request, it, has_matches=bool(instances))],
+        "samples": [part.samples[key] for key in first for part in parts if key in part.samples],
+        "warnings": warnings,
         "preview_id": previews.add(instances),
     }
+    if changes := [part.changes for part in parts if part.changes is not None]:
+        preview["changes"] = [of_cell[key] for key in first for of_cell in changes if key in of_cell]
+    if isinstance(body.action, Retry) and request.may(Scope.READ):
+        preview["missing_workers"] = list_missing_workers([part.unserved_jobs for part in parts])
+    if isinstance(body.action, Migrate) and request.may(Scope.READ):
+        sources = {key: source for part in parts for key, source in part.sources.items()}
+        in_order = {key: sources[key] for key in instances if key in sources}
+        preview["migration"] = await preview_migration(request, body.action, in_order)
+    return preview
 
 
-def _warn(request: ViewRequest, condition: VariableCondition, *, has_matches: bool) -> Iterator[str]:
+@CellRoute(route, "/repair-previews", reads_body=True, may_lag=True)
+async def _read_part(request: ViewRequest, instances: _Previewed) -> _DryRunPart:
+    body = read_repair(request)
+    conditions = _read_conditions(body)
+    part = _DryRunPart({}, [_measure_effect(request, it, has_matches=bool(instances.first)) for it in conditions])
+    if not request.may(Scope.READ):
+        return part
+    part.samples = _read_samples(request, instances.first[:_SAMPLES], conditions)
+    action = narrow_action(request, body)
+    if isinstance(action, VariableAction) and action.sets_variables and request.may(Scope.READ_VARIABLES):
+        part.changes = await preview_changes(request, action, instances.first, set(instances.own))
+    if isinstance(action, Retry):
+        part.unserved_jobs = count_unserved_jobs(request, action, instances.own)
+    if isinstance(action, Migrate):
+        part.sources = find_sources(request, action, instances.own)
+    return part
+
+
+def _read_conditions(body: NewRepair) -> list[VariableCondition]:
+    return [read_condition(text) for text in body.filter.variable] if body.filter else []
+
+
+def _read_samples(request: ViewRequest, keys: list[int], conditions: list[VariableCondition]) -> dict[int, Sample]:
+    by_name = {it.variable + it.members: it for it in conditions}
+    samples = {}
+    for key in keys:
+        for row in read_rows(request.database, INSTANCE, (key,)):
+            variables = [
+                {"name": name, "value": value}
+                for name, condition in by_name.items()
+                for value in read_values(request.database, key, condition)
+            ]
+            samples[key] = row | {"tokens": describe_tokens(request, key, _TOKENS), "variables": variables}
+            show_identity(request, samples[key])
+    return samples
+
+
+def _measure_effect(request: ViewRequest, condition: VariableCondition, *, has_matches: bool) -> tuple[bool, int]:
+    excludes = not has_matches or condition.operator[0] not in "!<>" or excludes_any(request.database, condition)
+    if condition.operator[0] in "<>":
+        return excludes, count_other_types(request.database, condition)
+    return excludes, 0
+
+
+def _warn(condition: VariableCondition, effects: list[tuple[bool, int]]) -> Iterator[str]:
     subject = f"The condition on “{condition.variable}{condition.members}”"
-    if has_matches and condition.operator[0] in "!<>" and not excludes_any(request.database, condition):
+    if not any(excludes for excludes, _ in effects):
         yield f"{subject} excludes no running instance that has this variable."
-    if condition.operator[0] in "<>" and (count := count_other_types(request.database, condition)):
+    if count := sum(of_other_type for _, of_other_type in effects):
         if "number" in condition.types:
             compared = "numbers"
             found = "text"

@@ -39,9 +39,15 @@ SELECT old.process_id, old.xml, new.xml FROM definitions old, definitions new
 WHERE old.key = ? AND new.key = ? AND old.process_id = new.process_id"""
 
 
-async def preview_migration(request: ViewRequest, action: Migrate, instances: list[int]) -> BatchMigrationPreview:
-    """Check the instances that run on another version than the target. The batch operation skips the others."""
-    definitions = dict(request.database.execute(_MIGRATING, (to_json(instances), action.definition_key)))
+def find_sources(request: ViewRequest, action: Migrate, instances: list[int]) -> dict[int, int]:
+    """Return the version of each instance that runs on another one than the target. A migration skips the others."""
+    return dict(request.database.execute(_MIGRATING, (to_json(instances), action.definition_key)))
+
+
+async def preview_migration(
+    request: ViewRequest, action: Migrate, definitions: dict[int, int]
+) -> BatchMigrationPreview:
+    """Check the instances from `find_sources`, which may be those of any cell."""
     sources = Counter(definitions.values()).most_common()
     if sources:
         changes = await _compare(request, sources[0][0], action.definition_key)

@@ -25,8 +25,8 @@ CROSS JOIN waits w ON w.owner = n.owner AND +w.kind = 'job' AND +w.state = 'bloc
 WHERE ? IN ('', (SELECT element_id FROM steps WHERE id = n.step))"""
 
 
-def list_missing_workers(request: ViewRequest, action: Retry, instances: list[int]) -> list[MissingWorker]:
-    """Return the types of the jobs that would be retried and have no worker, the most frequent first."""
+def count_unserved_jobs(request: ViewRequest, action: Retry, instances: list[int]) -> dict[str, int]:
+    """Count the jobs that would be retried and have no worker, by their types."""
     database = request.database
     # A dry run also counts a selection whose called instances are too many for one retry.
     with suppress(Refused):
@@ -34,9 +34,14 @@ def list_missing_workers(request: ViewRequest, action: Retry, instances: list[in
     rows = database.execute(_BLOCKED_JOBS, (to_json(instances), action.element))
     counts = Counter(name for incident, name in rows if action.includes(incident) and name not in TASK_TYPES)
     runs_connectors = request.view.stalls.runs_connectors()
-    missing: list[MissingWorker] = [
-        {"job_type": job_type, "job_count": count}
-        for job_type, count in counts.most_common()
+    return {
+        job_type: count
+        for job_type, count in counts.items()
         if not has_worker(database, job_type, request.now, runs_connectors=runs_connectors)
-    ]
-    return missing[:_MAX_TYPES]
+    }
+
+
+def list_missing_workers(counts_of_cells: list[dict[str, int]]) -> list[MissingWorker]:
+    """Return the job types without a worker, the most frequent first."""
+    counts = sum(map(Counter, counts_of_cells), Counter[str]())
+    return [{"job_type": job_type, "job_count": count} for job_type, count in counts.most_common(_MAX_TYPES)]

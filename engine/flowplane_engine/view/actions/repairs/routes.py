@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
@@ -12,49 +11,34 @@ from flowplane_engine.languages.feel import Expression
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Spread
-from flowplane_engine.protocol.types import Page, PageQuery
+from flowplane_engine.protocol.types import Page
 from flowplane_engine.support.nesting import TOO_DEEP, is_too_deep
 from flowplane_engine.view.actions.repairs import schemas
 from flowplane_engine.view.actions.repairs.actions import (
     AnyAction,
-    Cancel,
-    Migrate,
-    Retry,
     SetVariables,
     StoredAction,
     VariableAction,
 )
-from flowplane_engine.view.actions.repairs.called_incidents import follow_calls
-from flowplane_engine.view.actions.repairs.dry_runs import describe_preview
-from flowplane_engine.view.actions.repairs.migration_previews import preview_migration
-from flowplane_engine.view.actions.repairs.retry_previews import list_missing_workers
-from flowplane_engine.view.actions.repairs.runner import UNFINISHED
-from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
-from flowplane_engine.view.actions.repairs.variable_previews import preview_changes, refuse_stale_change
-from flowplane_engine.view.history.follower import ViewState
+from flowplane_engine.view.actions.repairs.dry_runs import preview_repair
+from flowplane_engine.view.actions.repairs.handover import HANDOVER_PATH, Handover, HandoverMessage, ShareReports
+from flowplane_engine.view.actions.repairs.selection import check_count, explain_no_match, plan_shares, select_by_filter
+from flowplane_engine.view.actions.repairs.shares import UNFINISHED, RepairOrigin, RepairShare, count_items, has_items
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.business_keys import show_business_keys
-from flowplane_engine.view.queries.instances import select_incidents, select_instances
-from flowplane_engine.view.queries.interventions import record_repair
+from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS
 from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.merges import merge_pages
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found
 
 if TYPE_CHECKING:
     from flowplane_engine.view.actions.repairs.previews import Previews
     from flowplane_engine.view.actions.repairs.runner import RepairRunner
 
-_LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_after", "started_before", "include_callers")
-_COUNTS: Final = ", ".join(
-    f"(SELECT count(*) FROM repair_items WHERE state IN ({states}) AND repair = r.id) AS {name}_count"
-    for name, states in (
-        ("pending", UNFINISHED),
-        ("succeeded", "'succeeded'"),
-        ("failed", "'failed'"),
-        ("skipped", "'skipped'"),
-    )
-)
+_COUNTS: Final = f"""{count_items("unfinished")} AS pending_count, {count_items("succeeded")} AS succeeded_count,
+    {count_items("failed")} AS failed_count, {count_items("skipped")} AS skipped_count"""
 _REPAIR: Final = f"""
-SELECT *, CASE WHEN EXISTS (SELECT 1 FROM repair_items WHERE state = 'suspended' AND repair = id) THEN 'suspended'
+SELECT *, CASE WHEN {has_items("suspended")} THEN 'suspended'
     WHEN pending_count THEN 'running' WHEN stopped_at THEN 'stopped' ELSE 'done' END AS state
 FROM (SELECT id, type, requested_by, created_at, stopped_at, {_COUNTS} FROM repairs r WHERE id = ?)"""
 _OUTCOME: Final = f"CASE WHEN state IN ({UNFINISHED}) THEN 'pending' ELSE state END"
@@ -66,10 +50,11 @@ FROM repair_items WHERE rowid = ?"""
 class _View(ReadSide, Protocol):
     repairs: RepairRunner
     previews: Previews
+    handover: Handover
 
 
 RepairRequest: TypeAlias = FeatureRequest[_View]
-route = Router[RepairRequest](spread=Spread.REFUSED)
+route = Router[RepairRequest](spread=Spread.FIRST_CELL)
 
 
 @route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED, has_dry_run=True)
@@ -81,11 +66,10 @@ async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schem
     if (body.instances is None) == (body.filter is None):
         raise Refused("Give either the keys of the instances, or a filter.")
     _check_variables(request, body.action)
-    _check_lag(request.view.follower.state, body)
     if body.filter is None:
         instances = list(dict.fromkeys(body.instances or ()))
     else:
-        instances = _select(request, body.filter)
+        instances = await select_by_filter(request, body.filter)
     if body.preview_id is not None:
         if (confirmed := request.view.previews.find(body.preview_id)) is None:
             detail = (
@@ -94,40 +78,45 @@ async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schem
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
         instances = [key for key in instances if key in confirmed]
     if body.dry_run:
-        return await _preview(request, body, instances)
+        return await preview_repair(request, request.view.previews, body, instances)
     if not instances:
-        raise Refused(_explain_no_match(request, body.filter), HTTPStatus.CONFLICT, "INVALID_STATE")
+        raise Refused(await explain_no_match(request, body.filter), HTTPStatus.CONFLICT, "INVALID_STATE")
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
-    action = _narrow(request, body)
-    if isinstance(action, VariableAction) and len(instances) == 1:
-        await refuse_stale_change(request, action, instances[0])
-    return _describe(request, add_repair(request, action, instances, body.requested_by))
+    shares = await plan_shares(request, instances)
+    return _describe(request, await add_repair(request, body.action, shares, body.requested_by))
 
 
-async def _preview(request: RepairRequest, body: schemas.NewRepair, instances: list[int]) -> schemas.DryRun:
-    preview = describe_preview(request, request.view.previews, instances, body.filter.variable if body.filter else [])
-    action = _narrow(request, body)
-    may_read = request.may(Scope.READ) and request.may(Scope.READ_VARIABLES)
-    if may_read and isinstance(action, VariableAction) and action.sets_variables:
-        preview["changes"] = await preview_changes(request, action, instances)
-    if isinstance(action, Retry) and request.may(Scope.READ):
-        preview["missing_workers"] = list_missing_workers(request, action, instances)
-    if isinstance(action, Migrate) and request.may(Scope.READ):
-        preview["migration"] = await preview_migration(request, action, instances)
-    return preview
-
-
-def add_repair(request: RepairRequest, action: StoredAction, instances: list[int], requested_by: str = "") -> int:
-    """Store a repair, and return its id. Raises `Refused`."""
-    if isinstance(action, Retry):
-        action, instances = follow_calls(request.database, action, instances)
-    if not request.view.repairs.free_capacity(len(instances)):
+async def add_repair(
+    request: RepairRequest, action: StoredAction, shares: dict[int, RepairShare], requested_by: str = ""
+) -> int:
+    """Store a repair with the share of each cell, and return its id. Raises `Refused`."""
+    view = request.view
+    check_count(sum(len(share.instances) for share in shares.values()))
+    own = shares.get(view.cells.own) or RepairShare(action, [])
+    others = {cell: share for cell, share in shares.items() if cell != view.cells.own and share.instances}
+    if not view.repairs.free_capacity(len(own.instances)):
         detail = "Too many batch operations are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    record_repair(request, repair := request.view.repairs.add(action, instances, requested_by))
+    repair = view.repairs.add(own, others, RepairOrigin(requested_by, request.actor_id, view.follower.progress.now))
+    await view.handover.deliver_repair(repair)
     return repair
+
+
+async def confirm_state(request: RepairRequest, repair: int) -> None:
+    """Raise `Refused` unless all cells have stopped, suspended or resumed a repair, as this one has."""
+    if late := await request.view.handover.deliver_repair(repair):
+        detail = (
+            f"Cell {late[0]} does not answer, so its part of the batch operation may go on as before. "
+            "It gets this change when it answers again."
+        )
+        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+
+
+@route("POST", HANDOVER_PATH, **BETWEEN_CELLS)
+def _receive_handover(request: RepairRequest) -> ShareReports:
+    return request.view.handover.receive(msgspec.json.decode(request.body, type=HandoverMessage))
 
 
 def _check_variables(request: RepairRequest, action: AnyAction) -> None:
@@ -154,61 +143,6 @@ def _check_variables(request: RepairRequest, action: AnyAction) -> None:
         raise Refused(TOO_DEEP)
 
 
-def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
-    """A view that lags may be the victim of what is to be cancelled. It can select by what does not change."""
-    if state is ViewState.CURRENT:
-        return
-    advice = "Try again soon."
-    if isinstance(body.action, Cancel):
-        if (wanted := body.filter) is None:
-            return
-        lasting = schemas.InstanceFilter(**{name: getattr(wanted, name) for name in _LASTING_FILTERS})
-        if state is ViewState.BEHIND and wanted in (lasting, msgspec.structs.replace(lasting, state="active")):
-            return
-        advice = "You can cancel instances by their keys, or all of a process, and pause that process."
-    detail = f"The history is not up to date, so no batch operation can start. Nothing was changed. {advice}"
-    raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
-
-
-def _narrow(request: RepairRequest, body: schemas.NewRepair) -> AnyAction:
-    """Keep a retry to the incidents that its filter means, because their instances may have others too."""
-    action = body.action
-    if not (isinstance(action, Retry) and body.filter and (selected := select_incidents(request, body.filter))):
-        return action
-    rows = request.database.execute(f"SELECT key FROM incidents WHERE {selected[0]}", selected[1])
-    keys = frozenset(key for (key,) in rows if action.includes(key))
-    return msgspec.structs.replace(action, incidents=keys)
-
-
-def _select(request: RepairRequest, wanted: schemas.InstanceFilter) -> list[int]:
-    # Ignoring these would repair more instances than the caller means.
-    if wanted.limit or wanted.cursor or wanted.order:
-        raise Refused(
-            "A batch operation's filter takes no limit, cursor or order. Give the keys of the instances instead."
-        )
-    given = msgspec.json.decode(request.body.removeprefix(codecs.BOM_UTF8))["filter"]
-    # This member narrows nothing, so alone it would select every instance.
-    given.pop("include_callers", None)
-    if not given or any(value in (None, []) or not str(value).strip() for value in given.values()):
-        detail = 'The filter or one of its members is empty. For every running instance, give {"state": "active"}.'
-        raise Refused(detail)
-    listing = select_instances(request, wanted, {wanted.state}, include_callers=wanted.include_callers)
-    listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
-    found = listing.find(request.database, PageQuery(order="asc"), MAX_INSTANCES + 1)
-    if len(found) > MAX_INSTANCES:
-        raise Refused(f"More than {MAX_INSTANCES:,} instances match. Narrow the filter, such as by time.")
-    return [key for _, key in found]
-
-
-def _explain_no_match(request: RepairRequest, wanted: schemas.InstanceFilter | None) -> str:
-    detail = "No running instance matches the filter."
-    if wanted and not wanted.include_callers and (wanted.message or wanted.state in ("incident", "stuck")):
-        listing = select_instances(request, wanted, {wanted.state})
-        if listing.find(request.database, PageQuery(), 1):
-            return f"{detail} To match instances by the problems of those that they call, set filter.include_callers."
-    return detail
-
-
 def _describe(request: RepairRequest, repair: int) -> schemas.Repair:
     found: list[schemas.Repair] = read_rows(request.database, _REPAIR, (repair,))
     if not found:
@@ -230,7 +164,7 @@ def get_repair(request: RepairRequest) -> schemas.Repair:
     return _describe(request, request.key)
 
 
-@route("GET", "repairs/{repair_id}/instances")
+@route("GET", "repairs/{repair_id}/instances", merge=merge_pages)
 def list_outcomes(request: RepairRequest, query: schemas.OutcomeQuery) -> Page[schemas.Outcome]:
     """List a repair's instances."""
     _describe(request, request.key)
@@ -243,10 +177,11 @@ def list_outcomes(request: RepairRequest, query: schemas.OutcomeQuery) -> Page[s
 
 
 @route("POST", "repairs/{repair_id}/stop")
-def stop_repair(request: RepairRequest) -> schemas.Repair:
+async def stop_repair(request: RepairRequest) -> schemas.Repair:
     """Stop a repair.
 
     The repair skips the instances that it has not begun with.
     """
     request.view.repairs.stop(request.key)
+    await confirm_state(request, request.key)
     return _describe(request, request.key)

@@ -25,13 +25,19 @@ from flowplane_engine.view.actions.repairs.actions import (
     SetVariables,
     StoredAction,
 )
+from flowplane_engine.view.actions.repairs.shares import SHARE_TABLE, STOPPED, RepairOrigin, RepairShare, has_items
 from flowplane_engine.view.history.retention import TROUBLED_MS
 from flowplane_engine.view.history.tables.database import count_rebuilds, transaction
-from flowplane_engine.view.queries.interventions import INTERVENTION_TABLES, delete_orphans, record_repaired
+from flowplane_engine.view.queries.interventions import (
+    INTERVENTION_TABLES,
+    delete_orphans,
+    record_repair,
+    record_repaired,
+)
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Mapping
 
     from flowplane_engine.protocol.messages import Command
     from flowplane_engine.view.history.follower import Follower
@@ -52,11 +58,10 @@ WHERE state = ? AND repair IN (SELECT id FROM repairs WHERE type {} ('delete', '
 ORDER BY repair DESC, rowid DESC LIMIT ?"""
 _ITEMS: Final = _OF_TYPES.format("NOT IN")
 _DELETIONS: Final = _OF_TYPES.format("IN")
-UNFINISHED: Final = "'pending', 'suspended', 'sent'"
 _LAST_KEY: Final = """
 SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
-_IS_RUNNING: Final = f"EXISTS (SELECT 1 FROM repair_items WHERE state IN ({UNFINISHED}) AND repair = id)"
+_IS_RUNNING: Final = has_items("unfinished")
 _OUTDATED: Final = f"SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1) AND {_IS_RUNNING}"
 # Every view and every backup has them all.
 MAX_REPAIRS: Final = 2000
@@ -77,7 +82,6 @@ _MAX_CHECKED: Final = 2000
 # A worker that fails again does so soon.
 _RETRY_SETTLES_MS: Final = 2 * SECOND
 _PATIENCE_MS: Final = 10 * SECOND
-STOPPED: Final = "The batch operation was stopped."
 
 
 class RepairRunner:
@@ -91,7 +95,7 @@ class RepairRunner:
         delete: Callable[[list[int]], bool],
     ) -> None:
         """`delete` returns false while deletions have to wait."""
-        database.executescript(_TABLES + INTERVENTION_TABLES)
+        database.executescript(_TABLES + SHARE_TABLE + INTERVENTION_TABLES)
         self._database = database
         self._follower = follower
         self._last_sent_at = math.inf
@@ -113,35 +117,51 @@ class RepairRunner:
             while repairs >= MAX_REPAIRS or items + instance_count > MAX_ITEMS:
                 if (oldest := ended.fetchone()) is None:
                     return False
-                deleted.append(oldest[:1])
+                deleted.append(oldest[0])
                 repairs = repairs - 1
                 items = items - oldest[1]
-        with transaction(database):
-            database.executemany("DELETE FROM repair_items WHERE repair = ?", deleted)
-            database.executemany("DELETE FROM repairs WHERE id = ?", deleted)
+        self.delete(deleted)
         return True
 
-    def add(self, action: StoredAction, instances: Sequence[int], requested_by: str) -> int:
-        """Store a repair and return its id."""
-        now = self._follower.progress.now
-        kind = action.__struct_config__.tag
+    def delete(self, repairs: Iterable[int]) -> None:
+        """Forget these repairs."""
         with transaction(self._database):
-            rebuilds = count_rebuilds(self._database)
+            for repair in repairs:
+                self._database.execute("DELETE FROM repair_items WHERE repair = ?", (repair,))
+                self._database.execute("DELETE FROM repair_shares WHERE repair = ?", (repair,))
+                self._database.execute("DELETE FROM repairs WHERE id = ?", (repair,))
+
+    def add(
+        self, own: RepairShare, others: Mapping[int, RepairShare], origin: RepairOrigin, given_id: int | None = None
+    ) -> int:
+        """Store a repair with the shares of other cells, and return its id."""
+        database = self._database
+        action = own.action
+        kind = action.__struct_config__.tag
+        now = origin.created_at
+        with transaction(database):
+            rebuilds = count_rebuilds(database)
             # Releases before 1.7.0 cannot read this action. The complement makes them stop the repair as outdated.
             if isinstance(action, Modify | Delete) or (isinstance(action, Retry) and action.incidents is not None):
                 rebuilds = ~rebuilds
-            values = kind, msgspec.json.encode(action), requested_by, now, rebuilds
-            repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL, ?)", values).lastrowid
+            values = given_id, kind, msgspec.json.encode(action), origin.requested_by, now, rebuilds
+            repair = database.execute("INSERT INTO repairs VALUES (?, ?, ?, ?, ?, NULL, ?)", values).lastrowid
+            assert repair is not None
             # They are taken from the end.
-            items = ((repair, instance, now) for instance in reversed(instances))
-            self._database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
+            items = ((repair, instance, now) for instance in reversed(own.instances))
+            database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
+            database.executemany(
+                "INSERT INTO repair_shares (repair, cell, work, wanted, unfinished) VALUES (?, ?, ?, 'running', ?)",
+                ((repair, cell, msgspec.json.encode(share), len(share.instances)) for cell, share in others.items()),
+            )
+            record_repair(database, repair, origin.actor_id, now)
         self._has_work.set()
-        assert repair is not None
         return repair
 
     def stop(self, repair: int) -> None:
         """Skip the instances that a repair has not begun with."""
         with transaction(self._database):
+            self._want(repair, "stopped")
             skip = """UPDATE repair_items SET state = 'skipped', message = ?
                 WHERE state IN ('pending', 'suspended') AND repair = ?"""
             if self._database.execute(skip, (STOPPED, repair)).rowcount:
@@ -154,31 +174,35 @@ class RepairRunner:
             states = ("suspended", "pending")
         else:
             states = ("pending", "suspended")
+        self._want(repair, "suspended" if is_suspended else "running")
         self._database.execute("UPDATE repair_items SET state = ? WHERE state = ? AND repair = ?", (*states, repair))
         self._has_work.set()
 
+    def _want(self, repair: int, state: str) -> None:
+        query = "UPDATE repair_shares SET wanted = ?1 WHERE repair = ?2 AND wanted NOT IN (?1, 'stopped')"
+        self._database.execute(query, (state, repair))
+
     def delete_old(self, now: int) -> None:
         """Delete the repairs that are older than the instances that they were for."""
+        old = self._database.execute("SELECT id FROM repairs WHERE created_at < ?", (now - TROUBLED_MS,))
+        self.delete([repair for (repair,) in old])
         with transaction(self._database):
-            old = "FROM repairs WHERE created_at < ?"
-            values = (now - TROUBLED_MS,)
-            self._database.execute(f"DELETE FROM repair_items WHERE repair IN (SELECT id {old})", values)
-            self._database.execute(f"DELETE {old}", values)
             # An action may hold megabytes of variables, which every backup would keep.
             self._database.execute(f"UPDATE repairs SET action = NULL WHERE action NOT NULL AND NOT {_IS_RUNNING}")
             if self._follower.state == "current":
-                delete_orphans(self._database, self._follower.as_of)
+                delete_orphans(self._database, self._follower.as_of, self._follower.progress.cells)
 
     def delete_unconfirmed(self) -> None:
         """Delete the instances of a repair that was replicated only in part, and so never acknowledged."""
-        self._database.execute("DELETE FROM repair_items WHERE repair NOT IN (SELECT id FROM repairs)")
+        for table in ("repair_items", "repair_shares"):
+            self._database.execute(f"DELETE FROM {table} WHERE repair NOT IN (SELECT id FROM repairs)")
 
     async def run(self) -> None:
         """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
         while True:
             self.is_sending = False
             self._has_work.clear()
-            self._stop_outdated()
+            self.stop_outdated()
             sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
             pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
             if not self._delete_some() and not sent and not pending:
@@ -228,8 +252,8 @@ class RepairRunner:
             state = "failed"
         self._mark(repair, instance, state, reply.detail)
 
-    def _stop_outdated(self) -> None:
-        """After a restore, a key may belong to another instance."""
+    def stop_outdated(self) -> None:
+        """Stop the repairs from before a rebuild. After a restore, a key may belong to another instance."""
         for (repair,) in self._database.execute(_OUTDATED, (count_rebuilds(self._database),)).fetchall():
             self.stop(repair)
             self._database.execute(

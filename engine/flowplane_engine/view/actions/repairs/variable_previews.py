@@ -22,23 +22,26 @@ if TYPE_CHECKING:
     from flowplane_engine.view.actions.repairs.schemas import InstanceChange
     from flowplane_engine.view.queries.request import ViewRequest
 
-_MAX_INSTANCES: Final = 100
+MAX_PREVIEWED: Final = 100
 _MAX_VALUES: Final = 2000
 _AT_ONCE: Final = 20
 
 
-async def preview_changes(request: ViewRequest, action: VariableAction, instances: list[int]) -> list[InstanceChange]:
-    """Return the old and the new values of the first instances."""
+async def preview_changes(
+    request: ViewRequest, action: VariableAction, instances: list[int], own: set[int]
+) -> dict[int, InstanceChange]:
+    """Return the old and the new values of those among a repair's first instances that are this cell's own."""
     name_count = len(action.variables) + len(action.expressions)
-    shown = instances[: min(_MAX_INSTANCES, _MAX_VALUES // name_count)]
+    first = instances[: min(MAX_PREVIEWED, _MAX_VALUES // name_count)]
+    shown = [key for key in first if key in own]
     previews: list[ChangePreview] = []
     for start in range(0, len(shown), _AT_ONCE):
         keys = shown[start : start + _AT_ONCE]
-        previews += await asyncio.gather(*(_ask(request, action, it, MAX_VALUE_BYTES // len(shown)) for it in keys))
-    return [
-        msgspec.to_builtins(preview) | {"instance_key": str(key), "business_key": _read_business_key(request, key)}
+        previews += await asyncio.gather(*(_ask(request, action, it, MAX_VALUE_BYTES // len(first)) for it in keys))
+    return {
+        key: msgspec.to_builtins(preview) | {"instance_key": str(key), "business_key": _read_business_key(request, key)}
         for key, preview in zip(shown, previews, strict=True)
-    ]
+    }
 
 
 async def refuse_stale_change(request: ViewRequest, action: VariableAction, instance: int) -> None:

@@ -8,6 +8,7 @@ from json import detect_encoding
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Spread
 from flowplane_engine.view.queries.camunda7.filters import ALL, COMMON, among, equal, like, only, with_operator
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, get_item, make_router
 from flowplane_engine.view.queries.camunda7.members import DEFINITION_ID, ID, MOMENT, shown_as, sort_by
@@ -65,6 +66,7 @@ _PROCESSES: Final = Listing(
         "includeProcessDefinitionsWithoutTenantId": ALL,
         **COMMON,
     },
+    in_later_cells=None,
     sorts=sort_by("id", "key", "name", "version", "versionTag", "deploymentId", deployTime="id"),
 )
 
@@ -93,6 +95,7 @@ _DECISIONS: Final = Listing(
         "withoutTenantId": ALL,
         "includeDecisionDefinitionsWithoutTenantId": ALL,
     },
+    in_later_cells=None,
     sorts=sort_by("id", "key", "name", "version", "deploymentId", deployTime="id"),
 )
 
@@ -116,6 +119,7 @@ _DEPLOYMENTS: Final = Listing(
         "withoutTenantId": ALL,
         "includeDeploymentsWithoutTenantId": ALL,
     },
+    in_later_cells=None,
     sorts=sort_by("id", "name", "deploymentTime"),
 )
 
@@ -129,7 +133,7 @@ def _get_xml(request: ViewRequest, member: str = "id", condition: str = "1") -> 
     return {"id": definition_id, "bpmn20Xml": xml.decode(encoding)}
 
 
-route = make_router(Scope.DEPLOY)
+route = make_router(Scope.DEPLOY, spread=Spread.FIRST_CELL)
 add_lists(route, "/process-definition", _PROCESSES, "GET")
 route.add("GET", "/process-definition/{id}", partial(get_item, _PROCESSES))
 route.add("GET", "/process-definition/{id}/xml", _get_xml)

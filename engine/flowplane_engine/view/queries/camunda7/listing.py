@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
@@ -13,12 +15,20 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
 from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
+from flowplane_engine.view.queries.merges import add_up
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter, all_of
 from flowplane_engine.view.queries.searches.resource import ResultMember
+from flowplane_engine.view.queries.searches.windows import (
+    OrderedRow,
+    PagePart,
+    choose_window,
+    list_positions,
+    merge_rows,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence, Sized
 
     from flowplane_engine.protocol.types import Json
 
@@ -33,12 +43,13 @@ class Listing:
     Attributes:
         noun: for errors, as in "process instance".
         source, where: what follows FROM, and what holds for every row.
-        order: breaks the ties in every order.
+        order: columns that break the ties in every order, with commas between them.
         constants: the members that are the same for all items.
         sorts: the member for each value of `sortBy`.
         options: query parameters that are no filters, which `finish` reads.
         prepare: changes a client's filters where one depends on another.
         finish: adds to the items what SQL cannot give.
+        in_later_cells: excludes the rows that every cell has, which the first one lists. None excludes all rows.
     """
 
     noun: str
@@ -52,34 +63,81 @@ class Listing:
     options: tuple[str, ...] = ()
     prepare: Callable[[Json], None] = lambda _: None
     finish: Callable[[ViewRequest, list[Json]], None] = lambda *_: None
+    in_later_cells: str | None = "1"
 
 
-def make_router(*further_scopes: Scope) -> Router[ViewRequest]:
+class _ListQuery(NamedTuple):
+    """What a request asks for. `sql` follows WHERE, and includes the order."""
+
+    sql: str
+    values: Bindings
+    order: list[tuple[str, str]]
+    offset: int
+    limit: int
+
+
+def make_router(*further_scopes: Scope, spread: Spread = Spread.BY_KEY) -> Router[ViewRequest]:
     """Return a router for routes that a token may use if it reads instances, or has one of these scopes."""
     return Router(
-        FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, scopes=(Scope.READ_INSTANCES, *further_scopes), spread=Spread.REFUSED
+        FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, scopes=(Scope.READ_INSTANCES, *further_scopes), spread=spread
     )
 
 
 def add_lists(route: Router[ViewRequest], path: str, listing: Listing, *methods: str) -> None:
     """Declare a list and its count. A GET has its filters in the query, and a POST in the body."""
+    of_list: dict[str, Any] = {}
+    of_count: dict[str, Any] = {}
+    if listing.in_later_cells is not None:
+        of_list = {"part": partial(_list_part, listing), "part_type": PagePart, "merge": _merge_items}
+        of_count = {"merge": add_up}
     for method in methods:
-        route.add(method, path, partial(list_items, listing))
-        route.add(method, f"{path}/count", partial(_count_items, listing))
+        route.add(method, path, partial(list_items, listing), **of_list)
+        route.add(method, f"{path}/count", partial(_count_items, listing), **of_count)
 
 
 def list_items(listing: Listing, request: ViewRequest) -> list[Json]:
     """Return the items that a request asks for. A list is never cut short silently. Raises `Refused`."""
+    query = _read_list_query(listing, request)
+    found = _read_items(listing, request, f"{query.sql} LIMIT {query.limit} OFFSET {query.offset}", query.values)
+    _check_length(found)
+    return [item for item, _ in found]
+
+
+def _list_part(listing: Listing, request: ViewRequest) -> PagePart:
+    query = _read_list_query(listing, request)
+    window = choose_window(request, query.offset, query.limit)
+    selection = f"{query.sql} LIMIT {window.count} OFFSET {window.skip}"
+    sorted_by = [sql for sql, _ in query.order]
+    if window.stride:
+        statement = f"SELECT {', '.join(sorted_by)} FROM {listing.source} WHERE {selection}"
+        rows = list_positions(request.database.execute(statement, query.values), window)
+    else:
+        found = _read_items(listing, request, selection, query.values, sorted_by)
+        rows = [OrderedRow(position, msgspec.Raw(msgspec.json.encode(item))) for item, position in found]
+    descends = [direction.startswith("desc") for _, direction in query.order]
+    return PagePart(request.view.cells.own, window, rows, query.offset, query.limit, descends)
+
+
+async def _merge_items(request: ViewRequest, parts: list[PagePart]) -> list[msgspec.Raw]:
+    rows = await merge_rows(request, parts)
+    _check_length(rows)
+    return [row.item for row in rows]
+
+
+def _check_length(items: Sized) -> None:
+    if len(items) > MAX_ROWS:
+        raise Refused(f"More than {MAX_ROWS:,} items match. Read them in pages, with firstResult and maxResults.")
+
+
+def _read_list_query(listing: Listing, request: ViewRequest) -> _ListQuery:
     query = _read_query(listing, request)
     offset = _take_count(query, "firstResult", 0)
     limit = min(_take_count(query, "maxResults", MAX_ROWS + 1), MAX_ROWS + 1)
     order = _take_order(listing, query)
     values = Bindings()
-    where = _compile(listing, query, values)
-    items = _read_items(listing, request, f"{where} ORDER BY {order} LIMIT {limit} OFFSET {offset}", values)
-    if len(items) > MAX_ROWS:
-        raise Refused(f"More than {MAX_ROWS:,} items match. Read them in pages, with firstResult and maxResults.")
-    return items
+    where = _compile(listing, request, query, values)
+    terms = ", ".join(f"{sql} {direction}" for sql, direction in order)
+    return _ListQuery(f"{where} ORDER BY {terms}", values, order, offset, limit)
 
 
 def get_item(listing: Listing, request: ViewRequest, member: str = "id", condition: str = "1") -> Json:
@@ -88,7 +146,7 @@ def get_item(listing: Listing, request: ViewRequest, member: str = "id", conditi
         raise Refused(f"There is no query parameter {name[:100]!r}.")
     values = Bindings()
     where = all_of([listing.where, condition, equal(listing.members[member])(request.name, values)])
-    for item in _read_items(listing, request, f"{where} LIMIT 1", values):
+    for item, _ in _read_items(listing, request, f"{where} LIMIT 1", values):
         return item
     raise not_found(f"No {listing.noun} has the {member} {request.name[:100]!r}.")
 
@@ -108,7 +166,7 @@ def _count_items(listing: Listing, request: ViewRequest) -> Json:
     _take_count(query, "firstResult", 0)
     _take_count(query, "maxResults", 0)
     values = Bindings()
-    where = _compile(listing, query, values)
+    where = _compile(listing, request, query, values)
     (count,) = request.database.execute(f"SELECT count(*) FROM {listing.source} WHERE {where}", values).fetchone()
     return {"count": count}
 
@@ -136,7 +194,8 @@ def _take_count(query: Json, name: str, default: int) -> int:
     return int(text)
 
 
-def _take_order(listing: Listing, query: Json) -> str:
+def _take_order(listing: Listing, query: Json) -> list[tuple[str, str]]:
+    """Return each expression to sort by, with its direction."""
     orders = query.pop("sorting", [])
     if not isinstance(orders, list) or len(orders) > _MAX_ORDERS or not all(isinstance(it, dict) for it in orders):
         raise Refused(f"sorting is a list of up to {_MAX_ORDERS} objects with sortBy and sortOrder.")
@@ -148,26 +207,32 @@ def _take_order(listing: Listing, query: Json) -> str:
         if name is None or order.get("sortOrder") not in ("asc", "desc"):
             raise Refused(f"An order needs the sortOrder asc or desc, and as its sortBy: {', '.join(listing.sorts)}.")
         member = listing.members[name]
-        terms.append(f"{member.order or member.sql} {order['sortOrder']} NULLS LAST")
-    return ", ".join([*terms, listing.order])
+        terms.append((member.order or member.sql, f"{order['sortOrder']} NULLS LAST"))
+    return terms + [(column, "asc") for column in listing.order.split(", ")]
 
 
-def _compile(listing: Listing, query: Json, values: Bindings) -> str:
-    return all_of([listing.where, *compile_group(query, listing.filters, values).values()])
+def _compile(listing: Listing, request: ViewRequest, query: Json, values: Bindings) -> str:
+    conditions = [listing.where, *compile_group(query, listing.filters, values).values()]
+    if listing.in_later_cells and not request.view.cells.is_first:
+        conditions.append(listing.in_later_cells)
+    return all_of(conditions)
 
 
-def _read_items(listing: Listing, request: ViewRequest, selection: str, values: Bindings) -> list[Json]:
-    columns = ", ".join(member.sql for member in listing.members.values())
-    items = []
+def _read_items(
+    listing: Listing, request: ViewRequest, selection: str, values: Bindings, further: Sequence[str] = ()
+) -> list[tuple[Json, Sequence[Any]]]:
+    """Return each item with the values of the `further` expressions."""
+    columns = ", ".join([*(member.sql for member in listing.members.values()), *further])
+    found = []
     size = 0
     for row in request.database.execute(f"SELECT {columns} FROM {listing.source} WHERE {selection}", values):
         size += sum(len(value) for value in row if isinstance(value, str))
         if size > _MAX_BYTES:
             raise Refused(f"The list would have more than {_MAX_BYTES >> 20} MB. Ask for fewer items with maxResults.")
         item: Json = {**dict.fromkeys(listing.members), **listing.constants}
-        for (name, member), value in zip(listing.members.items(), row, strict=True):
+        for (name, member), value in zip(listing.members.items(), row, strict=False):
             if value is not None:
                 item[name] = member.write(value)
-        items.append(item)
-    listing.finish(request, items)
-    return items
+        found.append((item, row[len(listing.members) :]))
+    listing.finish(request, [item for item, _ in found])
+    return found

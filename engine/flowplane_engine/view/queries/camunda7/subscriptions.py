@@ -49,6 +49,7 @@ _SUBSCRIPTIONS: Final = Listing(
         "includeEventSubscriptionsWithoutTenantId": ALL,
     },
     sorts=sort_by(created="createdDate"),
+    in_later_cells="x.owner NOT NULL",
 )
 # Many instances wait for the same message, so a lookup must begin with the instance that its other filters find.
 _RECEIVERS: Final = Listing(
@@ -71,7 +72,11 @@ route = make_router()
 add_lists(route, "/event-subscription", _SUBSCRIPTIONS, "GET")
 
 
-@route("POST", RECEIVERS_PATH, is_internal=True)
+def _merge_receivers(_request: ViewRequest, parts: list[Json]) -> Json:
+    return parts[0] | {"subscriptions": [it for part in parts for it in part["subscriptions"]]}
+
+
+@route("POST", RECEIVERS_PATH, is_internal=True, merge=_merge_receivers)
 def _find_receivers(request: ViewRequest) -> Json:
     """Return the matching subscriptions, and the processes that the message in the path starts."""
     starts = request.database.execute(f"SELECT d.process_id {_MESSAGE_STARTS} AND start_message = ?", (request.name,))

@@ -14,7 +14,7 @@ from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH,
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, ValueKind, compare, whether
-from flowplane_engine.view.queries.searches.pages import get, search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 from flowplane_engine.view.queries.searches.places import business_id_of, in_element, in_instance
 from flowplane_engine.view.queries.searches.resource import TENANT, ResultMember, Searchable, choice, column
 
@@ -118,10 +118,12 @@ _DETAILS: Final = {
 }
 _WITH_DETAILS: Final = replace(DECISION_INSTANCES, members={**DECISION_INSTANCES.members, **_DETAILS})
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
+route = Router[ViewRequest](
+    FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.FIRST_CELL
+)
 route.add("POST", "/decision-definitions/search", partial(search, _DECISIONS), forwarding=SEARCH)
 route.add("GET", "/decision-definitions/{key}", partial(get, _DECISIONS))
 route.add("POST", "/decision-requirements/search", partial(search, _FILES), forwarding=SEARCH)
 route.add("GET", "/decision-requirements/{key}", partial(get, _FILES))
-route.add("POST", "/decision-instances/search", partial(search, DECISION_INSTANCES), forwarding=SEARCH)
-route.add("GET", "/decision-instances/{name}", partial(get, _WITH_DETAILS))
+route.add("POST", "/decision-instances/search", partial(search, DECISION_INSTANCES), forwarding=SEARCH, **IN_ALL_CELLS)
+route.add("GET", "/decision-instances/{name}", partial(get, _WITH_DETAILS), spread=Spread.BY_KEY)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
@@ -12,7 +12,7 @@ from flowplane_engine.view.history.calls import WITH_CALLED
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.instances import ELEMENTS, INSTANCES
 from flowplane_engine.view.queries.searches.operators import KEY, TIME
-from flowplane_engine.view.queries.searches.pages import get, search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 from flowplane_engine.view.queries.searches.places import in_element, in_instance, in_model
 from flowplane_engine.view.queries.searches.resource import Searchable, choice, column, lookup, word
 
@@ -59,22 +59,22 @@ INCIDENTS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY)
 
 
 @route("POST", "/process-instances/{key}/incidents/search", forwarding=SEARCH)
-def search_in_instance(request: ViewRequest) -> dict[str, Any]:
+def search_in_instance(request: ViewRequest) -> object:
     """Return a page of the incidents of an instance and of those that it has called."""
     get(INSTANCES, request)
     return search(INCIDENTS, request, _IN_INSTANCE, instance=request.key)
 
 
 @route("POST", "/element-instances/{key}/incidents/search", forwarding=SEARCH)
-def search_in_element(request: ViewRequest) -> dict[str, Any]:
+def search_in_element(request: ViewRequest) -> object:
     """Return a page of the incidents of an element instance and of all within it."""
     instance = int(get(ELEMENTS, request)["processInstanceKey"])
     return search(INCIDENTS, request, _IN_ELEMENT, instance=instance, element=request.key)
 
 
-route.add("POST", "/incidents/search", partial(search, INCIDENTS), forwarding=SEARCH)
+route.add("POST", "/incidents/search", partial(search, INCIDENTS), forwarding=SEARCH, **IN_ALL_CELLS)
 route.add("GET", "/incidents/{key}", partial(get, INCIDENTS))

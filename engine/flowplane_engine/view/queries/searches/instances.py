@@ -14,7 +14,7 @@ from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.history.details import ELEMENT_TYPES
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, compare, refuse, whether
-from flowplane_engine.view.queries.searches.pages import get, search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
     in_instance,
@@ -139,8 +139,8 @@ INSTANCES: Final = Searchable(
     order=("startDate",),
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
-route.add("POST", "/process-instances/search", partial(search, INSTANCES), forwarding=SEARCH)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY)
+route.add("POST", "/process-instances/search", partial(search, INSTANCES), forwarding=SEARCH, **IN_ALL_CELLS)
 route.add("GET", "/process-instances/{key}", partial(get, INSTANCES))
-route.add("POST", "/element-instances/search", partial(search, ELEMENTS), forwarding=SEARCH)
+route.add("POST", "/element-instances/search", partial(search, ELEMENTS), forwarding=SEARCH, **IN_ALL_CELLS)
 route.add("GET", "/element-instances/{key}", partial(get, ELEMENTS))

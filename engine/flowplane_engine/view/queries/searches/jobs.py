@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.history.jobs import MAX_DISTANCE
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
-from flowplane_engine.view.queries.searches.pages import search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, search
 from flowplane_engine.view.queries.searches.places import business_id_of, in_instance, in_model
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag, json_value, word
 
@@ -116,5 +116,5 @@ JOBS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
-route.add("POST", "/jobs/search", partial(search, JOBS), forwarding=SEARCH)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route.add("POST", "/jobs/search", partial(search, JOBS), forwarding=SEARCH, **IN_ALL_CELLS)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
+from flowplane_engine.protocol.cells import RowWindow
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.searches.pages import (
     MAX_ROWS,
@@ -23,6 +24,13 @@ from flowplane_engine.protocol.searches.pages import (
 )
 from flowplane_engine.view.queries.request import not_found
 from flowplane_engine.view.queries.searches.operators import Bindings, all_of
+from flowplane_engine.view.queries.searches.windows import (
+    OrderedRow,
+    PagePart,
+    choose_window,
+    list_positions,
+    merge_rows,
+)
 
 if TYPE_CHECKING:
     import sqlite3
@@ -32,6 +40,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.queries.searches.resource import Searchable
 
 _MAX_PAGE_BYTES: Final = 16 * 1024 * 1024
+_TOO_LARGE: Final = f"The page would have more than {_MAX_PAGE_BYTES >> 20} MB. Ask for fewer items with limit."
 
 
 class SearchQuery(msgspec.Struct):
@@ -65,6 +74,7 @@ class _Order:
         self._key_places = [list(terms).index(sql) for sql in resource.key]
         self.columns = ", ".join(terms)
         self._terms = [term._replace(descends=term.descends != is_backward) for term in terms.values()]
+        self.descends = [term.descends for term in self._terms]
         self._is_backward = is_backward
         # A cursor begins with a checksum of its order, unless a node must be able to read the cursor too.
         self._signature: list[int] = []
@@ -138,37 +148,70 @@ def read_query(request: ViewRequest) -> SearchQuery:
     return SearchQuery()
 
 
-def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound: Any) -> dict[str, Any]:
-    """Return the page that a request asks for. `scope` is a further condition, with these values. Raises `Refused`."""
+def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound: Any) -> object:
+    """Return the page that a request asks for, or this cell's part of it. Raises `Refused`.
+
+    `scope` is a further condition, with these values.
+    """
     query = read_query(request)
     values = Bindings(bound)
     database = request.database
     offset, limit, cursor, is_backward = read_page(query.page or PageOption())
     order = _Order(resource, query.sort or (), is_backward=is_backward)
     where = all_of([scope, resource.compile_filter(query.filter or {}, values)])
-    selections = []
-    for part in order.list_parts(cursor, values):
-        selections += [
-            f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {part} AND {where} "
-            f"ORDER BY {order.write(is_part=True)} LIMIT {offset + limit})"
-            for source in resource.sources
-        ]
-    candidates = " UNION ALL ".join(selections)
-    rows = database.execute(f"{candidates} ORDER BY {order.write()} LIMIT {limit} OFFSET {offset}", values).fetchall()
-    if is_backward:
-        rows.reverse()
-    total = len(rows)
+    window = RowWindow(offset, limit)
+    if request.is_part:
+        window = choose_window(request, offset, limit)
+    conditions = [f"{part} AND {where}" for part in order.list_parts(cursor, values)]
+    found = database.execute(_select_window(resource, order, conditions, window), values).fetchall()
+    total = len(found)
     max_total = MAX_ROWS
     if resource.counts_all or resource.total:
         max_total = 2**62
     if resource.total is not None:
         total = resource.total
-    elif cursor or offset or total == limit:
+    elif cursor or window.skip or total == window.count:
         counting = f"SELECT count(*) FROM ({_select(resource, '1', where)} LIMIT {max_total + 1})"
         (total,) = database.execute(counting, values).fetchone()
-    items = list(_read_items(resource, database, [order.key_of(row) for row in rows], bound))
-    positions = [order.position_of(row) for row in rows[:1] + rows[-1:]]
-    return write_page(items, positions, min(total, max_total), has_more=total > max_total)
+    if window.stride:
+        rows = list_positions(found, window)
+    else:
+        items = _read_items(resource, database, [order.key_of(row) for row in found], bound)
+        rows = [OrderedRow(row, item, order.position_of(row)) for row, item in zip(found, items, strict=True)]
+    part = PagePart(request.view.cells.own, window, rows, offset, limit, order.descends, is_backward, total, max_total)
+    if request.is_part:
+        return part
+    return _describe_page(rows, [part])
+
+
+async def _merge_search(request: ViewRequest, parts: list[PagePart]) -> object:
+    rows = await merge_rows(request, parts)
+    if sum(len(row.item) for row in rows) > _MAX_PAGE_BYTES:
+        raise Refused(_TOO_LARGE)
+    return _describe_page(rows, parts)
+
+
+# The options of a route whose handler calls `search` for things of which each cell has its own.
+IN_ALL_CELLS: Final = {"merge": _merge_search, "part_type": PagePart}
+
+
+def _describe_page(rows: list[OrderedRow], parts: list[PagePart]) -> object:
+    if parts[0].is_backward:
+        rows = rows[::-1]
+    total = sum(part.total for part in parts)
+    max_total = max(part.max_total for part in parts)
+    cursors = [row.cursor for row in rows[:1] + rows[-1:]]
+    return write_page([row.item for row in rows], cursors, min(total, max_total), has_more=total > max_total)
+
+
+def _select_window(resource: Searchable, order: _Order, conditions: list[str], window: RowWindow) -> str:
+    candidates = " UNION ALL ".join(
+        f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {condition} "
+        f"ORDER BY {order.write(is_part=True)} LIMIT {window.skip + window.count})"
+        for condition in conditions
+        for source in resource.sources
+    )
+    return f"{candidates} ORDER BY {order.write()} LIMIT {window.count} OFFSET {window.skip}"
 
 
 def get(resource: Searchable, request: ViewRequest) -> dict[str, Any]:
@@ -200,5 +243,5 @@ def _read_items(
         item = msgspec.json.encode(resource.describe(row))
         size += len(item)
         if size > _MAX_PAGE_BYTES:
-            raise Refused(f"The page would have more than {_MAX_PAGE_BYTES >> 20} MB. Ask for fewer items with limit.")
+            raise Refused(_TOO_LARGE)
         yield msgspec.Raw(item)

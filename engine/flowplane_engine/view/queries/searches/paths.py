@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+from operator import itemgetter
 from typing import Any, Final
 
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Forwarding, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.queries.merges import combine_lists
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.definitions import DEFINITIONS
 from flowplane_engine.view.queries.searches.instances import ELEMENT_STATES, ELEMENTS, INSTANCES
@@ -31,12 +33,15 @@ _IS_BLOCKED: Final = ELEMENTS.members["hasIncident"].sql
 _COUNTS: Final = f"""
 SELECT sd.element_id AS elementId, sum({ELEMENT_STATES["ACTIVE"]} AND NOT {_IS_BLOCKED}) AS active,
     sum({ELEMENT_STATES["TERMINATED"]}) AS canceled, sum({_IS_BLOCKED}) AS incidents,
-    sum({ELEMENT_STATES["COMPLETED"]}) AS completed
+    sum({ELEMENT_STATES["COMPLETED"]}) AS completed {{further}}
 FROM elements e CROSS JOIN step_details sd ON sd.id = e.step
-WHERE e.instance IN ({{}}) AND {ELEMENTS.where} AND (sd.type != 'MULTI_INSTANCE_BODY' OR {_IS_BLOCKED})
+WHERE e.instance IN ({{instances}}) AND {ELEMENTS.where} AND (sd.type != 'MULTI_INSTANCE_BODY' OR {_IS_BLOCKED})
 GROUP BY 1 ORDER BY min(e.step)"""
+# Each cell numbers the steps by itself.
+_PLACE: Final = """SELECT s.definition, s.id - d.first_step FROM steps s JOIN definitions d ON d.key = s.definition
+WHERE s.id = ?"""
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY)
 
 
 @route("GET", "/process-instances/{key}/sequence-flows")
@@ -64,14 +69,33 @@ def list_callers(request: ViewRequest) -> list[Any]:
 def count_in_instance(request: ViewRequest) -> dict[str, Any]:
     """Return the counts at each element that an instance has reached."""
     get(INSTANCES, request)
-    return {"items": read_rows(request.database, _COUNTS.format("?"), (request.key,))}
+    return {"items": read_rows(request.database, _COUNTS.format(instances="?", further=""), (request.key,))}
 
 
-@route("POST", "/process-definitions/{key}/statistics/element-instances", forwarding=Forwarding(optional=("filter",)))
+def _add_counts(_request: ViewRequest, parts: list[dict[str, Any]]) -> dict[str, Any]:
+    sums = dict.fromkeys(("active", "canceled", "incidents", "completed"), sum)
+    items = combine_lists((part["items"] for part in parts), "elementId", place=min, **sums)
+    items.sort(key=itemgetter("place"))
+    for item in items:
+        del item["place"]
+    return {"items": items}
+
+
+@route(
+    "POST",
+    "/process-definitions/{key}/statistics/element-instances",
+    forwarding=Forwarding(optional=("filter",)),
+    merge=_add_counts,
+)
 def count_in_definition(request: ViewRequest) -> dict[str, Any]:
     """Return the counts at each element for a definition's instances that match a filter."""
     get(DEFINITIONS, request)
     values = Bindings(definition=request.key)
     where = INSTANCES.compile_filter(read_query(request).filter or {}, values)
     instances = f"SELECT i.key FROM instances i WHERE likelihood(i.definition = :definition, 0.05) AND {where}"
-    return {"items": read_rows(request.database, _COUNTS.format(instances), values)}
+    items = read_rows(request.database, _COUNTS.format(instances=instances, further=", min(e.step) AS step"), values)
+    for item in items:
+        step = item.pop("step")
+        if request.is_part:
+            item["place"] = request.database.execute(_PLACE, (step,)).fetchone()
+    return {"items": items}

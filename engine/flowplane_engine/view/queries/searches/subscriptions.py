@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.subscriptions import START_KEY
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.definitions import IS_LATEST
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
-from flowplane_engine.view.queries.searches.pages import search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, search
 from flowplane_engine.view.queries.searches.places import business_id_of, in_element, in_instance, in_model, of_step
 from flowplane_engine.view.queries.searches.resource import Searchable, choice, column, json_value, word
 
@@ -78,6 +79,17 @@ CORRELATIONS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
-route.add("POST", "/message-subscriptions/search", partial(search, SUBSCRIPTIONS), forwarding=SEARCH)
-route.add("POST", "/correlated-message-subscriptions/search", partial(search, CORRELATIONS), forwarding=SEARCH)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+
+
+@route("POST", "/message-subscriptions/search", forwarding=SEARCH, **IN_ALL_CELLS)
+def _search(request: ViewRequest) -> object:
+    """Every cell has the start events, so only the first one lists them."""
+    if request.view.cells.is_first:
+        return search(SUBSCRIPTIONS, request)
+    return search(replace(SUBSCRIPTIONS, sources=(_OPEN, _ENDED)), request)
+
+
+route.add(
+    "POST", "/correlated-message-subscriptions/search", partial(search, CORRELATIONS), forwarding=SEARCH, **IN_ALL_CELLS
+)

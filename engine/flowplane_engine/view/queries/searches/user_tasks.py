@@ -14,7 +14,7 @@ from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.scopes import name_scopes
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare
-from flowplane_engine.view.queries.searches.pages import get, read_query, search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, read_query, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
     in_element,
@@ -88,11 +88,11 @@ _LISTED_MEMBERS: Final = {
     "creationDate": column("l.created", _DATE, is_required=True),
 }
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, spread=Spread.BY_KEY)
 
 
-@route("POST", "/user-tasks/search")
-def _search(request: ViewRequest) -> dict[str, Any]:
+@route("POST", "/user-tasks/search", **IN_ALL_CELLS)
+def _search(request: ViewRequest) -> object:
     """The node has checked the filter."""
     conditions = USER_TASKS.drop_unset(read_query(request).filter or {})
     states = choose_states(conditions, is_test=request.view.settings.is_test)
@@ -146,7 +146,7 @@ def _write_source(kind: str, place: int, state: str) -> str:
 
 @route("POST", "/user-tasks/{key}/variables/search")
 @route("POST", "/user-tasks/{key}/effective-variables/search")
-def _search_variables(request: ViewRequest) -> dict[str, Any]:
+def _search_variables(request: ViewRequest) -> object:
     """For a task that has ended, these are the last values in its scopes."""
     task = get(USER_TASKS, request)
     scopes = str(list(name_scopes(request.database, int(task["elementInstanceKey"]))))

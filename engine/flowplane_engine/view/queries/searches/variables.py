@@ -15,6 +15,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.routes.spreading import VARIABLE_PARTITION_SHIFT, VARIABLE_PATH
 from flowplane_engine.protocol.searches.operators import (
     JSON_OPERAND,
     list_variable_conditions,
@@ -25,7 +26,7 @@ from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare
-from flowplane_engine.view.queries.searches.pages import get, search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 from flowplane_engine.view.queries.searches.places import in_element, in_instance
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag
 
@@ -46,7 +47,7 @@ _START: Final = INDEXED_VALUE.replace("value", "v.value")
 # The log has no key for a variable. So it is made of the scope's partition, the low bits of the scope's key, and the
 # variable's place in the scope. None is ever removed from a scope, so every view comes to the same key.
 _PLACE_BITS = 20
-_SCOPE_BITS = 38
+_SCOPE_BITS = VARIABLE_PARTITION_SHIFT - _PLACE_BITS
 _LOW: Final = 2**_SCOPE_BITS - 1
 _KEY: Final = f"""((((v.scope >> {PARTITION_SHIFT}) - 1 << {_SCOPE_BITS} | (v.scope & {_LOW})) << {_PLACE_BITS}) + (
     SELECT count(*) FROM variables o WHERE o.instance = v.instance AND o.scope = v.scope AND +o.rowid < v.rowid))"""
@@ -151,12 +152,12 @@ def choose_variables(request: ViewRequest) -> Searchable:
     return _PREVIEWS if truncates == "true" else VARIABLES
 
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.REFUSED)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.BY_KEY)
 
 
-@route("POST", "/variables/search", scopes=(Scope.READ_INSTANCES,), forwarding=SEARCH)
+@route("POST", "/variables/search", scopes=(Scope.READ_INSTANCES,), forwarding=SEARCH, **IN_ALL_CELLS)
 def _search(request: ViewRequest) -> object:
     return search(choose_variables(request), request)
 
 
-route.add("GET", "/variables/{key}", partial(get, VARIABLES), is_internal=True)
+route.add("GET", VARIABLE_PATH, partial(get, VARIABLES), is_internal=True)

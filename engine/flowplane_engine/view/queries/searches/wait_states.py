@@ -6,13 +6,13 @@ from functools import partial
 from typing import Final
 
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.instances import ELEMENTS
 from flowplane_engine.view.queries.searches.operators import KEY, compare
-from flowplane_engine.view.queries.searches.pages import search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, search
 from flowplane_engine.view.queries.searches.places import in_instance
 from flowplane_engine.view.queries.searches.resource import Searchable, json_value
 
@@ -49,5 +49,7 @@ WAIT_STATES: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.REFUSED)
-route.add("POST", "/element-instances/wait-states/search", partial(search, WAIT_STATES), forwarding=SEARCH)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route.add(
+    "POST", "/element-instances/wait-states/search", partial(search, WAIT_STATES), forwarding=SEARCH, **IN_ALL_CELLS
+)

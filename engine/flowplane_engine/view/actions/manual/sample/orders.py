@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from functools import partial
+from typing import Final, Literal, NamedTuple
 
 from flowplane_engine.protocol.manual_actions import SAMPLE_MESSAGE
+from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.view.node_client import commands
-
-if TYPE_CHECKING:
-    from flowplane_engine.view.queries.request import ViewRequest
+from flowplane_engine.view.queries.cell_functions import CellRoute
+from flowplane_engine.view.queries.request import ViewRequest
 
 
 class _Order(NamedTuple):
@@ -33,24 +34,57 @@ _ORDERS: Final = (
 _INSTANCE: Final = """
 SELECT min(i.key) FROM business_ids b CROSS JOIN instances i ON i.key = b.instance
 WHERE b.id = ? AND i.definition = ?"""
-_WAIT: Final = f"""
+_WAIT: Final = """
 SELECT w.key, w.since FROM elements e CROSS JOIN waits w ON w.owner = e.key
-WHERE e.instance = ({_INSTANCE}) AND +w.kind = ? AND w.state IS NOT 'blocked'"""
-_WAS_LOST: Final = """
-SELECT 1 FROM messages WHERE name = ? AND state = 'unmatched' AND published_at >= ? AND correlation_key = ?"""
+WHERE e.instance = ? AND +w.kind = ? AND w.state IS NOT 'blocked'"""
+_LOST_AT: Final = """
+SELECT coalesce(max(published_at), 0) FROM messages WHERE name = ? AND state = 'unmatched' AND correlation_key = ?"""
+
+route = Router[ViewRequest]()
+
+
+class _OrderState(NamedTuple):
+    """How far an order has come. What it lacks is 0.
+
+    Attributes:
+        lost_at: when its misspelt message was last published. That may be in another cell than its instance.
+    """
+
+    instance: int
+    subscription: int
+    subscribed_at: int
+    job: int
+    lost_at: int
 
 
 async def place_orders(request: ViewRequest, definition: int) -> None:
     """Bring each order to its outcome. Raises `Refused`."""
-    for step in (_start, _pay, _ship, _misspell):
-        results = await asyncio.gather(*(step(request, definition, it) for it in _ORDERS), return_exceptions=True)
-        if error := next(filter(None, results), None):
+    for step in (partial(_start, definition), _pay, _ship, _misspell):
+        parts = await _read_states.run_in_all(request, definition)
+        steps = []
+        for order, *states in zip(_ORDERS, *parts.values(), strict=True):
+            state = next((it for it in states if it.instance), states[0])
+            steps.append(step(request, order, state._replace(lost_at=max(it.lost_at for it in states))))
+        if error := next(filter(None, await asyncio.gather(*steps, return_exceptions=True)), None):
             raise error
         await request.view.node.catch_up()
 
 
-async def _start(request: ViewRequest, definition: int, order: _Order) -> None:
-    if request.database.execute(_INSTANCE, (order.id, definition)).fetchone()[0] is None:
+@CellRoute(route, "/sample-orders")
+def _read_states(request: ViewRequest, definition: int) -> list[_OrderState]:
+    execute = request.database.execute
+    states = []
+    for order in _ORDERS:
+        instance = execute(_INSTANCE, (order.id, definition)).fetchone()[0]
+        subscription, since = execute(_WAIT, (instance, "message")).fetchone() or (0, 0)
+        job, _ = execute(_WAIT, (instance, "job")).fetchone() or (0, 0)
+        (lost_at,) = execute(_LOST_AT, (SAMPLE_MESSAGE, order.id.lower())).fetchone()
+        states.append(_OrderState(instance or 0, subscription, since, job, lost_at))
+    return states
+
+
+async def _start(definition: int, request: ViewRequest, order: _Order, state: _OrderState) -> None:
+    if not state.instance:
         variables = {"orderId": order.id, "customer": order.customer, "amount": order.amount}
         creation: commands.InstanceCreation = {
             "processDefinitionKey": definition,
@@ -60,24 +94,21 @@ async def _start(request: ViewRequest, definition: int, order: _Order) -> None:
         await request.view.node.call(commands.start_instance(creation))
 
 
-async def _pay(request: ViewRequest, definition: int, order: _Order) -> None:
+async def _pay(request: ViewRequest, order: _Order, state: _OrderState) -> None:
     """A published message could also reach a user's copy of the model."""
-    wait = request.database.execute(_WAIT, (order.id, definition, "message")).fetchone()
-    if wait and order.outcome in ("shipped", "incident"):
-        await request.view.node.call(commands.deliver_message(wait[0], b'{"paidBy":"card"}'))
+    if state.subscription and order.outcome in ("shipped", "incident"):
+        await request.view.node.call(commands.deliver_message(state.subscription, b'{"paidBy":"card"}'))
 
 
-async def _ship(request: ViewRequest, definition: int, order: _Order) -> None:
-    job = request.database.execute(_WAIT, (order.id, definition, "job")).fetchone()
-    if job and order.outcome == "shipped":
-        await request.view.node.call(commands.complete_job(job[0], {"parcel": f"P-{order.id}"}))
-    elif job and order.outcome == "incident":
-        await request.view.node.call(commands.fail_any_job(job[0], retries=0, message="The carrier does not answer."))
+async def _ship(request: ViewRequest, order: _Order, state: _OrderState) -> None:
+    node = request.view.node
+    if state.job and order.outcome == "shipped":
+        await node.call(commands.complete_job(state.job, {"parcel": f"P-{order.id}"}))
+    elif state.job and order.outcome == "incident":
+        await node.call(commands.fail_any_job(state.job, retries=0, message="The carrier does not answer."))
 
 
-async def _misspell(request: ViewRequest, definition: int, order: _Order) -> None:
-    execute = request.database.execute
-    key = order.id.lower()
-    wait = execute(_WAIT, (order.id, definition, "message")).fetchone()
-    if wait and order.outcome == "misspelt" and not execute(_WAS_LOST, (SAMPLE_MESSAGE, wait[1], key)).fetchone():
-        await request.view.node.call(commands.publish_message({"name": SAMPLE_MESSAGE, "correlationKey": key}))
+async def _misspell(request: ViewRequest, order: _Order, state: _OrderState) -> None:
+    if order.outcome == "misspelt" and state.lost_at < state.subscribed_at:
+        message: commands.Message = {"name": SAMPLE_MESSAGE, "correlationKey": order.id.lower()}
+        await request.view.node.call(commands.publish_message(message))

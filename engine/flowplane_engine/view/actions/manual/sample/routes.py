@@ -14,6 +14,7 @@ from flowplane_engine.view.actions.manual.sample.models import PROCESS_ID
 from flowplane_engine.view.actions.manual.sample.orders import place_orders
 from flowplane_engine.view.monitors.definition import MAX_MONITORS, Monitor
 from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, writing
 
 if TYPE_CHECKING:
@@ -36,10 +37,14 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since(schemas.FIRST_RUNS.release, "has no sample shop"), spread=Spread.REFUSED)
+route = Router[_Request](Since(schemas.FIRST_RUNS.release, "has no sample shop"), spread=Spread.FIRST_CELL)
 
 
-@route("GET", "sample")
+def _merge_samples(_request: _Request, parts: list[schemas.SampleShop]) -> schemas.SampleShop:
+    return {**parts[0], "is_present": any(part["is_present"] for part in parts)}
+
+
+@route("GET", "sample", merge=_merge_samples)
 def get_sample(request: _Request) -> schemas.SampleShop:
     """Read whether the cluster has the sample shop."""
     return _describe(request)
@@ -56,7 +61,9 @@ async def add_sample(request: _Request) -> schemas.SampleShop:
         await view.node.catch_up()
         await place_orders(request, await models.deploy(request))
         monitors = view.monitors.definitions
-        if PROCESS_ID not in monitors and len(monitors) < MAX_MONITORS and view.events.has_space:
+        # A cluster with several cells has no monitors.
+        has_room = len(monitors) < MAX_MONITORS and view.events.has_space and not view.follower.progress.cells.size
+        if PROCESS_ID not in monitors and has_room:
             with writing("monitors"):
                 view.monitors.put(_make_monitor(request))
         view.stalls.forget()
@@ -79,17 +86,30 @@ async def remove_sample(request: _Request) -> None:
             with writing("monitors"):
                 view.comparisons.put(PROCESS_ID, None)
                 view.monitors.delete(PROCESS_ID)
-        for key in _list_instances(request, "state = 'active'"):
-            await view.node.call(commands.cancel_instance(key))
+        for keys in (await _list_active.run_in_all(request, None)).values():
+            for key in keys:
+                await view.node.call(commands.cancel_instance(key))
         await models.delete(request)
         await view.node.catch_up()
-        ended = _list_instances(request, "state != 'active'")
-        with writing("deletion"):
-            view.erasures.delete(ended[:_MAX_DELETED], view.settings.own_sources)
-        view.stalls.forget()
-        if _list_instances(request):
+        if not all((await _delete_history.run_in_all(request, None)).values()):
             detail = "The sample's models are deleted, but not all of its history. Remove the sample again in a minute."
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+
+
+@CellRoute(route, "/sample-instances")
+def _list_active(request: _Request, _: None) -> list[int]:
+    return _list_instances(request, "state = 'active'")
+
+
+@CellRoute(route, "/sample-deletions", changes=True)
+def _delete_history(request: _Request, _: None) -> bool:
+    """Return whether nothing of it is left."""
+    view = request.view
+    ended = _list_instances(request, "state != 'active'")
+    with writing("deletion"):
+        view.erasures.delete(ended[:_MAX_DELETED], view.settings.own_sources)
+    view.stalls.forget()
+    return not _list_instances(request)
 
 
 def _list_instances(request: _Request, condition: str = "1") -> list[int]:
