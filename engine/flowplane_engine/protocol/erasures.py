@@ -31,6 +31,12 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         is_deletion: its `roots` are single instances and evaluations that clients have deleted
             (`view.actions.erasure.deletions`). erased_at, clean_at: when the active view and the logs no longer had the
             data, by the machine's clock, or 0.
+        cell_times: the `created_at` of each cell that had data then, by that cell's clock. Empty with one cell.
+        incident_places: the process and element ids of its instances' incidents outside the first cell. The first
+            cell has the alerts, which may quote those incidents.
+        for_cell: it is no erasure of its own, but cleans this cell after the erasures of that one
+            (`view.actions.erasure.cleanings`).
+        is_logs_only: such a cleaning leaves the view's files alone.
     """
 
     id: str
@@ -49,6 +55,10 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     erased_at: int = 0
     clean_at: int = 0
     is_deletion: bool = False
+    cell_times: dict[int, int] = {}
+    incident_places: frozenset[tuple[str, str]] = frozenset()
+    for_cell: int = 0
+    is_logs_only: bool = False
 
 
 def make_digest(secret: bytes, value: str | int | list[str]) -> str:
@@ -57,8 +67,12 @@ def make_digest(secret: bytes, value: str | int | list[str]) -> str:
 
 
 class Purge(msgspec.Struct):
-    """Deletes kept messages, or attachments. Without any, it has all nodes take snapshots, perhaps after padding."""
+    """Deletes kept messages, or attachments. Without any, it has all nodes take snapshots, perhaps after padding.
+
+    With `drains`, it only waits until the other cells have received what this cell's outboxes have now.
+    """
 
     messages: list[int] = []
     pads: bool = False
     attachments: list[int] = []
+    drains: bool = False

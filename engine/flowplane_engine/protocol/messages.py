@@ -31,6 +31,8 @@ DRAFTS_FOLDER: Final = "drafts"
 SETTINGS_FOLDERS: Final = (MODELS_FOLDER, DRAFTS_FOLDER)
 DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
+# With this route, the first cell has another cell's view copy its settings.
+COPY_SETTINGS_ROUTE: Final = "POST /shared-settings/copy"
 REST_TARGET: Final = "v2/"
 NO_VIEW: Final = "This engine runs without a history (--view no)."
 MESSAGE_QUOTA: Final = "message_quota"
@@ -54,6 +56,7 @@ class Section(StrEnum):
     PERFORMANCE = "performance"
     SENDER_KEYS = "sender_keys"
     RETIRED_CHANNELS = "retired_channels"
+    FIRST_CELL = "first_cell"
 
 
 def has_settings(data: Path) -> bool:
@@ -91,6 +94,8 @@ class ViewSettings(msgspec.Struct, frozen=True):
     console_url: str = ""
     # Sender keys of an earlier one are revoked.
     oldest_token_version: int = 0
+    # The number of cells, with those that a growth has not added yet.
+    cells: int = 1
 
     @property
     def max_lag_ms(self) -> int:
@@ -218,6 +223,8 @@ class Stored(msgspec.Struct):
         rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
         quiet_for: the freeze for which it has stopped, and given the log servers its last positions.
         runs_connectors: None until a person has chosen.
+        has_monitors: None until it has read its settings.
+        prepared_cells: all cells up to this one have got the first cell's settings from this view.
     """
 
     state: str = "starting"
@@ -235,6 +242,8 @@ class Stored(msgspec.Struct):
     runs_connectors: bool | None = None
     losses: tuple[Loss, ...] | None = None
     needs_snapshot: bool = False
+    has_monitors: bool | None = None
+    prepared_cells: int = 1
 
 
 class Presence(msgspec.Struct, tag="Sightings"):

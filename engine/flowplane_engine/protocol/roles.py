@@ -77,6 +77,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         keeps_old_data: its node has files that no erasure can rewrite.
         is_restoring: it still has to read a backup's history.
         is_replicated, attention, last_gap, rewritten_erasures, quiet_for, runs_connectors: as the view has last said.
+        has_monitors, prepared_cells: the same.
         keeps_connector_jobs: the connectors are off by default.
         known_events, stored_events, archived_events: positions in the event log.
     """
@@ -102,3 +103,5 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     quiet_for: int = 0
     runs_connectors: bool | None = None
     keeps_connector_jobs: bool = False
+    has_monitors: bool | None = None
+    prepared_cells: int = 1

@@ -33,6 +33,7 @@ from flowplane_engine.view.settings.damaged_files import was_set_aside
 from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
 from flowplane_engine.view.settings.retention import Retention
 from flowplane_engine.view.settings.store import SettingsStore
+from flowplane_engine.view.shared_settings.sharing import SettingsSharing
 from flowplane_engine.view.sources.dependencies import Dependencies
 from flowplane_engine.view.sources.sources import Sources
 from flowplane_engine.view.stalls.all_cells import ClusterStalls
@@ -105,6 +106,7 @@ class View:
             store,
             node_for_repairs,
             self._forget_copies,
+            cells=self.cells,
             key_sources=settings.key_sources,
         )
         self.attempts = FirstAttempts(database, replicator.confirm if replicator else None)
@@ -124,7 +126,7 @@ class View:
             Dependencies(self.events, self.follower, settings, self.node, self._append_for_source), store
         )
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
-        catalogue = ConnectorCatalogue(database, read_models)
+        catalogue = ConnectorCatalogue(database, read_models, self.cells)
         self.connectors = HttpConnectors(
             ConnectorSettings(store), catalogue, self.follower, settings.networks, self.node, Maskings(database)
         )
@@ -133,6 +135,7 @@ class View:
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.task_counters = TaskCounters(database)
+        self.sharing = SettingsSharing(self)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.all_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
@@ -146,13 +149,18 @@ class View:
 
     def reload(self) -> None:
         """As a standby, read the settings again."""
-        for part in (self.exports, self.sources, self.monitors, self.alerts, self.retention, self.erasures):
+        for part in (self.exports, self.sources, self.monitors, self.alerts, self.erasures):
             part.reload()
         self.connectors.settings.reload()
         self.drafts.reload()
+        self.sender_keys.reload()
+        self.reload_history_settings()
+
+    def reload_history_settings(self) -> None:
+        """Read the settings again that decide what the history keeps and shows."""
+        self.retention.reload()
         self.task_columns = self.store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.performance.reload()
-        self.sender_keys.reload()
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 
     def find_stalls(self, now: int | None) -> list[Stall]:

@@ -52,3 +52,12 @@ class CellParts:
         if gaps:
             freshness["gaps"] = sorted(gaps.values(), key=lambda it: (it["since_at"] is not None, it["since_at"]))
         return with_missing_cells(freshness, self.missing)
+
+
+def name_missing_cells(response: Response, cells: list[int]) -> Response:
+    """Return a response below /view/v1 that says which cells its handler has asked in vain."""
+    if not cells or response.status != HTTPStatus.OK:
+        return response
+    result = msgspec.json.decode(response.body)
+    result["view"] = with_missing_cells(result["view"], cells)
+    return msgspec.structs.replace(response, body=msgspec.json.encode(result))

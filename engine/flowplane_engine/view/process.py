@@ -22,6 +22,7 @@ from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.view.app import View
+from flowplane_engine.view.cell_parts import name_missing_cells
 from flowplane_engine.view.destinations.traces.export import find_tracing
 from flowplane_engine.view.disk_use import delete_expired, end_disk_shortage, is_disk_short, keep_within_limit
 from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
@@ -32,6 +33,7 @@ from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.probing import add_probe
 from flowplane_engine.view.restored_history import open_history
 from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
+from flowplane_engine.view.shared_changes import change_in_all_cells
 from flowplane_engine.view.startup import PATIENCE_SECONDS, start_view
 
 if TYPE_CHECKING:
@@ -153,16 +155,22 @@ class ViewProcess:
         view.repairs.delete_unconfirmed()
         if self._progress.sealed_for:
             return
-        view.exports.begin_sending()
+        work = [view.repairs.run(), view.handover.run(), view.alerts.run(), view.erasures.lead()]
+        if view.cells.is_first:
+            view.exports.begin_sending()
+            work += [view.sources.run(), view.connectors.run(), view.sharing.run()]
+        else:
+            work.append(self._export_after_copy(view))
         self._is_active.set()
-        await asyncio.gather(
-            view.repairs.run(),
-            view.handover.run(),
-            view.alerts.run(),
-            view.sources.run(),
-            view.connectors.run(),
-            view.erasures.lead(),
-        )
+        await asyncio.gather(*work)
+
+    async def _export_after_copy(self, view: View) -> None:
+        """While this cell was down, an export may have been removed or paused, or some of its data erased."""
+        await view.sharing.wait_for_copy()
+        with suppress(TimeoutError):
+            await asyncio.wait_for(view.erasures.wait_for_copies(), PATIENCE_SECONDS)
+        if not self._progress.sealed_for:
+            view.exports.begin_sending()
 
     def _make_view(self, replicator: Replicator) -> View:
         return View(
@@ -231,7 +239,7 @@ class ViewProcess:
             state=ViewState.BEHIND if may_lack_settings and follower.is_complete else follower.state,
             positions=follower.positions,
             attention=view.alerts.evaluator.attention,
-            tracing=find_tracing(view.exports.list_all(), self._settings.cluster),
+            tracing=find_tracing(view.exports.list_all(), view.exports.cluster),
             is_replicated=replicator.is_replicated or replicator.mirror.seen is not None,
             event_position=view.event_follower.find_position(events.id) if events else 0,
             needs_copy=follower.needs_copy,
@@ -243,6 +251,8 @@ class ViewProcess:
             rewritten_erasures=view.erasures.list_rewritten(),
             quiet_for=self._quiet_for,
             runs_connectors=view.connectors.settings.choice,
+            has_monitors=bool(view.monitors.definitions),
+            prepared_cells=view.sharing.prepared_cells,
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
@@ -260,11 +270,15 @@ class ViewProcess:
         elif view.follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
             with suppress(TimeoutError):
                 await asyncio.wait_for(view.follower.wait_for(progress.now), _CATCH_UP_SECONDS)
-        if request.target.lstrip("/").startswith(("connectors", "secrets")):
+        reads_models = request.target.lstrip("/").startswith(("connectors", "secrets"))
+        if reads_models:
             await view.connectors.refresh()
+            await view.connectors.catalogue.refresh_other_cells()
         if time.monotonic() > request.deadline:
             return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The history was too slow.")
-        response = await self._respond(view, request)
+        response = await change_in_all_cells(view, request, self._respond)
+        if reads_models:
+            response = name_missing_cells(response, view.connectors.catalogue.missing_cells)
         if request.method == "GET":
             return response
         return await add_probe(view, request, response, request.deadline - time.monotonic() - _RETURN_SECONDS)
@@ -343,7 +357,8 @@ class ViewProcess:
             now = view.retention_time
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:
                 periods = view.retention.periods
-                await _run_in_steps(delete_expired(view))
+                if await view.sharing.confirm_retention():
+                    await _run_in_steps(delete_expired(view))
                 if self._is_active.is_set() and not self._progress.sealed_for:
                     view.repairs.delete_old(now)
             await _run_in_steps(keep_within_limit(view))

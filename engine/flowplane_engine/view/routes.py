@@ -50,6 +50,7 @@ from flowplane_engine.view.queries.searches import variables as variable_searche
 from flowplane_engine.view.queries.searches import wait_states as wait_state_searches
 from flowplane_engine.view.queries.step_details import routes as step_details
 from flowplane_engine.view.sender_keys import routes as sender_keys
+from flowplane_engine.view.shared_settings import routes as shared_settings
 from flowplane_engine.view.sources import routes as sources
 from flowplane_engine.view.tasks import changes as task_changes
 from flowplane_engine.view.tasks import counters as task_counters
@@ -106,6 +107,9 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     connectors.route,
     erasure.route,
     erasure.rest_route,
+    erasure.cell_route,
+    connectors.cell_route,
+    shared_settings.route,
     batches.route,
     interventions.route,
     instance_searches.route,

@@ -93,7 +93,7 @@ async def start_view(
         SenderKeys(SettingsStore(data)).disable_restored(is_copy=restored.is_copy)
     replicator.add([files], replica)
     view = make_view(replicator)
-    view.store.on_change = files.note_change
+    view.store.listeners.append(files.note_change)
     files.on_reload = view.reload
     parts = _list_other_parts(view)
     for part in parts:

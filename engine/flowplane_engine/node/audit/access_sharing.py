@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import secrets
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 import msgspec
 
@@ -21,6 +24,9 @@ _CHECK_SECONDS: Final = 0.5
 _CALL_SECONDS: Final = 2.0
 _ENTRIES_PER_CALL: Final = 50
 _KEPT: Final = b"kept"
+_TOPIC: Final = "access"
+_PROCESS_FACT: Final = "process"
+_CallPeer: TypeAlias = Callable[[bytes, float], Awaitable[bytes]]
 
 
 class _News(msgspec.Struct):
@@ -49,18 +55,39 @@ class AccessSharing:
         self._access = access
         node.serve_access = self._hear
         access.on_revocation = node.idling.note_work
+        process_name = secrets.token_bytes(8)
+        node.cells.share(_PROCESS_FACT, lambda: process_name)
+        node.cells.serve(_TOPIC, self._hear)
+        node.cells.listeners.append(self._follow_links)
+        self._linked: set[int] = set()
+
+    def _follow_links(self) -> None:
+        """A node that returns to another cell must not wait for its revocations while this cell idles."""
+        if self._node.cells.reports.keys() - self._linked:
+            self._node.idling.note_work()
+        self._linked = set(self._node.cells.reports)
 
     async def run(self) -> None:
         """Run until cancelled. A single node returns at once."""
         told: dict[str, _Told] = {}
-        while self._node.layout.is_cluster:
+        while self._node.layout.is_cluster or self._node.layout.cells > 1:
             await self._node.idling.pause(_CHECK_SECONDS)
-            told = {peer: told.get(peer) or _Told() for peer in self._node.list_access_peers()}
+            peers = self._list_peers()
+            told = {peer: told.get(peer) or _Told() for peer in peers}
             for place, peer in enumerate(told):
                 with suppress(NotLeader, Unavailable):
-                    await self._tell(peer, told[peer], [] if place else self._journal.list_own())
+                    await self._tell(peers[peer], told[peer], [] if place else self._journal.list_own())
 
-    async def _tell(self, peer: str, told: _Told, entries: list[Entry]) -> None:
+    def _list_peers(self) -> dict[str, _CallPeer]:
+        """Return the other processes by their names: first those of this cell, and then those of the next cells."""
+        node = self._node
+        peers: dict[str, _CallPeer] = {peer: partial(node.call_access, peer) for peer in node.list_access_peers()}
+        reports = node.cells.reports
+        for node_id in sorted(reports, key=lambda other: (other < node.layout.first_node, other)):
+            peers[reports[node_id].facts[_PROCESS_FACT].hex()] = partial(node.cells.ask_node, node_id, _TOPIC)
+        return peers
+
+    async def _tell(self, call: _CallPeer, told: _Told, entries: list[Entry]) -> None:
         revision = self._revocations.revision
         told.entry_ids &= {entry.id for entry in entries}
         missing = [entry for entry in entries if entry.id not in told.entry_ids][:_ENTRIES_PER_CALL]
@@ -70,7 +97,7 @@ class AccessSharing:
         news = _News(b"" if told.revision == revision else self._revocations.encode(), missing, tokens)
         if news.revocations or missing or tokens:
             self._node.idling.note_work()
-            if await self._node.call_access(peer, msgspec.msgpack.encode(news), _CALL_SECONDS) == _KEPT:
+            if await call(msgspec.msgpack.encode(news), _CALL_SECONDS) == _KEPT:
                 told.entry_ids.update(entry.id for entry in missing)
             told.revision = revision
             told.tokens.update(tokens)

@@ -14,6 +14,7 @@ from flowplane_engine.node.backup.outcome import run_transfer
 from flowplane_engine.node.backup.transfer import DownloadErasures, StoreErasures, Transfer
 from flowplane_engine.protocol.erasures import Erasure
 from flowplane_engine.protocol.messages import Section
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.encryption import Cipher
 
@@ -54,7 +55,9 @@ class ErasureCopy:
         """Return whether the data may be older than some of its erasures, as after a restore."""
         if (self._settings.data / RESTORED_ERASURES).exists():
             return True
-        return bool(self._versions.current.timeline) and self._file.exists()
+        # A cell that the backup lacks has no file, although the first cell may have one.
+        may_have_erasures = self._file.exists() or self._settings.layout.cell != FIRST_CELL
+        return bool(self._versions.current.timeline) and may_have_erasures
 
     def ends(self, chain: Chain | None, *, counts_unfinished: bool) -> bool:
         """Return whether a chain must end because it may contain data that has been erased.

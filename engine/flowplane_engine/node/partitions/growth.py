@@ -11,7 +11,7 @@ from flowplane_engine.node.errors import CommandFailed, Overloaded
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from flowplane_engine.node.cells.other_cells import OtherCells
     from flowplane_engine.node.partitions.replica import Replica
@@ -25,10 +25,12 @@ class PartitionGrowth:
 
     Attributes:
         recorded: the highest number of partitions that this node has read in any log, or heard of from another cell.
+        is_held: returns whether the views need the growth to wait.
     """
 
     def __init__(self, replicas: Mapping[int, Replica], folder: DataFolder, cells: OtherCells) -> None:
         """Create this before any other listener, which may then rely on a layout with every known partition."""
+        self.is_held: Callable[[], bool] = lambda: False
         self._replicas = replicas
         self._first = replicas.get(FIRST_PARTITION)
         self._folder = folder
@@ -69,7 +71,7 @@ class PartitionGrowth:
     def aim_for(self, partition: int) -> None:
         """Allow growth: every node of this cell has the cell's replicas up to this partition now."""
         self._in_own_cell = partition
-        self._add_next()
+        self.add_next()
 
     def _follow(self, replica: Replica) -> None:
         known = replica.known_partitions
@@ -80,15 +82,16 @@ class PartitionGrowth:
         if known > self._folder.layout.partitions:
             message = f"The cluster has grown to {known} partitions. Start this node again, and it runs them all."
             raise CannotRun(Problem.PARTITIONS_ADDED, message)
-        self._add_next()
+        self.add_next()
 
     def _follow_reports(self) -> None:
         for partition, report in self._cells.partitions.items():
             self._known_elsewhere[partition] = report.known_partitions
             self.recorded = max(self.recorded, report.known_partitions)
-        self._add_next()
+        self.add_next()
 
-    def _add_next(self) -> None:
+    def add_next(self) -> None:
+        """Add a partition if this node leads the first one, and nothing is in the way."""
         if self._first is None:
             return
         partition = self._first.partition
@@ -100,6 +103,7 @@ class PartitionGrowth:
             and added == self.count_open()
             and partition.accepts_commands
             and not partition.is_frozen
+            and not self.is_held()
         ):
             # A shortage is checked again with every batch.
             with suppress(Overloaded, CommandFailed):

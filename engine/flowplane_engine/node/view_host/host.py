@@ -12,6 +12,7 @@ import msgspec
 
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.view_host.event_intake import SEND_AGAIN, EventIntake
+from flowplane_engine.node.view_host.growth_hold import GrowthHold
 from flowplane_engine.node.view_host.view_child import RESPONSE_SECONDS
 from flowplane_engine.node.view_host.view_keeper import TICK_SECONDS, ViewKeeper
 from flowplane_engine.node.view_host.worker_presence import WorkerPresence
@@ -35,6 +36,8 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host.view_election import Election
 
 _MAX_REQUESTS: Final = 32
+# The first cell has the webhooks and the sender keys.
+_SENDERS_TOPIC: Final = "senders"
 # A timeout is an OSError.
 _NO_RESPONSE: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
 _read_counted = msgspec.msgpack.Decoder(Counted).decode
@@ -52,6 +55,8 @@ class ViewHost:
         self._requests = 0
         self._searches = asyncio.Semaphore(_MAX_REQUESTS)
         self._intake = EventIntake(events.append, self._count_events)
+        self._growth = GrowthHold(node, keeper, has_view=has_view)
+        node.cells.serve(_SENDERS_TOPIC, self._serve_sender)
         if not has_view:
             node.tracing.follow(None)
         if keeper.is_here:
@@ -79,6 +84,7 @@ class ViewHost:
             "unviewed_records": child.unviewed_records if child.is_running else 0,
             "attention": self._read_attention(),
             "history_losses": losses,
+            **self._growth.describe(),
         }
 
     async def request(self, call: ClientRequest) -> Response:
@@ -117,9 +123,13 @@ class ViewHost:
         """Return the answer for a webhook's caller, who must not start the view of an unused cluster."""
         first = self._node.first_replica
         try:
+            if self._node.layout.cell != FIRST_CELL:
+                return msgspec.msgpack.decode(await self._ask_first_cell(request), type=InboundResponse)
             if not first.state.processes:
                 await asyncio.wait_for(first.log.wait_for_acknowledged(), RESPONSE_SECONDS)
             is_unused = self._node.is_ready and not any(state.processes for state in self._node.list_states())
+            # A deleted version may still have instances in another cell.
+            is_unused &= self._node.layout.cells == 1 or not first.state.catalogue.deleted
             if is_unused or not self._has_view or self._keeper.look_around().has_earlier_view:
                 return InboundResponse(HTTPStatus.NOT_FOUND, detail=NO_WEBHOOK)
             return msgspec.msgpack.decode(await self._ask_active(request), type=InboundResponse)
@@ -132,6 +142,10 @@ class ViewHost:
 
         An unauthenticated caller must not start the view of an unused cluster.
         """
+        if self._node.layout.cell != FIRST_CELL:
+            with suppress(*_NO_RESPONSE):
+                return msgspec.msgpack.decode(await self._ask_first_cell(ReadSenderKeys()), type=KeyDigests)
+            return None
         election = self._keeper.look_around()
         is_idle = [not view.is_needed and view.fitness == Fitness.CURRENT for view in election.views.values()]
         if not self._has_view or (election.active in election.views and all(is_idle)):
@@ -144,7 +158,7 @@ class ViewHost:
     async def run(self) -> None:
         """Keep the view running and informed, until this is cancelled."""
         if self._has_view:
-            await asyncio.gather(self._report_presence(), self._keeper.run())
+            await asyncio.gather(self._report_presence(), self._keeper.run(), self._growth.run())
 
     def _read_attention(self) -> int | None:
         if self._relay is not None and self._node.layout.cell != FIRST_CELL:
@@ -187,6 +201,18 @@ class ViewHost:
             return read_any_response(call, await self._ask_active(call))
         finally:
             self._requests -= 1
+
+    async def _ask_first_cell(self, request: InboundRequest | ReadSenderKeys) -> bytes:
+        return await self._node.cells.ask_cell(
+            FIRST_CELL, _SENDERS_TOPIC, messages.encode(request), RESPONSE_SECONDS + 2
+        )
+
+    async def _serve_sender(self, content: bytes) -> bytes:
+        if isinstance(request := messages.read_request(content), InboundRequest):
+            return messages.encode(await self.ask_webhook(request))
+        if (keys := await self.read_sender_keys()) is None:
+            raise Unavailable("No history can tell the sender keys.")
+        return messages.encode(keys)
 
     async def _wait_for_generation(self) -> Election:
         async with asyncio.timeout(RESPONSE_SECONDS):

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from http import HTTPStatus
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, PartitionPurge
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.server.http import HttpResponse, describe_refusal
@@ -20,7 +22,10 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.entries import EntryStore
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.partitions.replica import Replica
     from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
+
+_DELIVERY_SECONDS: Final = 2.0
 
 
 class Purges:
@@ -47,6 +52,10 @@ class Purges:
         # Partitions that are not added yet have no data, and their logs may not be truncated.
         spare = {replica.id: -1 for replica in self._node.replicas.values() if replica.id > self._node.growth.recorded}
         try:
+            if (purge.drains or purge.pads) and self._node.layout.cells > 1:
+                await asyncio.gather(*map(self._drain, self._node.replicas.values()))
+            if purge.drains:
+                return HttpResponse(HTTPStatus.OK, b"{}")
             if purge.attachments:
                 await self._handlers["DeleteAttachments"](AttachmentRemoval([*purge.attachments]))
                 return HttpResponse(HTTPStatus.OK, b"{}")
@@ -61,6 +70,29 @@ class Purges:
         except Exception as error:  # noqa: BLE001 - the view always gets a response
             return describe_refusal(describe_error(error, PURGE_PATH), PURGE_PATH)
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends | spare))
+
+    async def _drain(self, replica: Replica) -> None:
+        """Wait for the other cells to receive a partition's requests, which every later snapshot would have too."""
+        outboxes = replica.state.outboxes
+        last_numbers = {other: outbox.sent for other, outbox in outboxes.items() if other not in self._node.replicas}
+        if await self._wait_for_delivery(replica, last_numbers):
+            return
+        if not replica.partition.is_leading and not self._node.cells.list_unreachable():
+            # An idle leader keeps its confirmations from the log until it has another command.
+            await self._handlers["Purge"](PartitionPurge(replica.id, [], pads=False))
+            if await self._wait_for_delivery(replica, last_numbers):
+                return
+        raise Unavailable("Another cell has not received all requests.")
+
+    async def _wait_for_delivery(self, replica: Replica, last_numbers: dict[int, int]) -> bool:
+        sender = self._node.relay.senders[replica.id]
+        try:
+            async with asyncio.timeout(_DELIVERY_SECONDS):
+                for receiver, number in last_numbers.items():
+                    await sender.wait_for_delivery(receiver, number, waits_for_link=True)
+        except TimeoutError:
+            return False
+        return True
 
     async def _pad_events(self) -> int:
         events = self._events

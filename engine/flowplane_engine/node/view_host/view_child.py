@@ -57,6 +57,7 @@ if TYPE_CHECKING:
 _REPORT_SECONDS: Final = 0.25
 _IDLE_REPORT_SECONDS: Final = 5.0
 RESPONSE_SECONDS: Final = 10.0
+_REPORTED_CHANGES: Final = ("exports", "rebuild", "connectors", "monitors")
 _SILENCE_SECONDS: Final = 120.0
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 
@@ -171,7 +172,8 @@ class ViewChild:
             raise Unavailable("The view has restarted as a standby.")
         request.deadline = deadline
         reply = await channel.request(messages.encode(request))
-        if request.method != "GET" and request.target.startswith(("exports", "rebuild", "connectors")):
+        is_copy = isinstance(request, ClientRequest) and request.rest_route == messages.COPY_SETTINGS_ROUTE
+        if is_copy or (request.method != "GET" and request.target.startswith(_REPORTED_CHANGES)):
             # The client's next instance must find tracing on or off, and the standbys must hear of a rebuild.
             await self._report_once(channel)
             self.has_news.set()
@@ -239,6 +241,7 @@ class ViewChild:
             key_sources=frozenset(key_sources),
             own_sources=(backup or prefix, prefix),
             is_test=settings.is_test,
+            cells=self._node.layout.cells,
             oldest_token_version=min(settings.token_versions),
         )
         process = self.start_process(msgspec.json.encode(own).decode(), connection)

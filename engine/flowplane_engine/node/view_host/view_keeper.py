@@ -167,6 +167,8 @@ class ViewKeeper:
             rewritten_erasures=child.stored.rewritten_erasures,
             quiet_for=quiet_for,
             runs_connectors=child.stored.runs_connectors,
+            has_monitors=False if is_idle else child.stored.has_monitors,
+            prepared_cells=self._node.layout.cells if is_idle else child.stored.prepared_cells,
             keeps_connector_jobs=child.connector_default.is_marked,
         )
 

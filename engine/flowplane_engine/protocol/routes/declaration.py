@@ -153,6 +153,8 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
         part: gives a cell's part in the place of the handler.
         part_type: the type as which `merge` gets the JSON of each part.
         is_strict: a read below /view/v1 fails while a cell is missing, as changes and the other dialects do.
+        changes_all_cells: the handler changes a setting that all cells copy, and succeeds only when they have it.
+        reveals_secret: no later response has that secret, so the change does not begin while a cell is missing.
         own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
         checks_etag: the handler honours `If-Match`.
         proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
@@ -164,6 +166,8 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     part: Callable[Concatenate[_Request_contra, ...], Any] | None = None
     part_type: Any = Any
     is_strict: bool = False
+    changes_all_cells: bool = False
+    reveals_secret: bool = False
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import time
 import zlib
+from collections import ChainMap
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from flowplane_engine.languages.bpmn import document, http_settings
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
 from flowplane_engine.languages.bpmn.reading.source import Source
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.view.connectors.running_versions import RunningVersions
 from flowplane_engine.view.connectors.secret_places import Places, find_places, find_shared_places
 
 if TYPE_CHECKING:
@@ -20,7 +26,11 @@ if TYPE_CHECKING:
 
     from flowplane_engine.languages.bpmn.document import XmlElement
     from flowplane_engine.protocol.connectors import Models
+    from flowplane_engine.view.node_client.cells import CellViews
 
+_ASKING_SECONDS: Final = 3.0
+# While a cell is missing, this long passes between two attempts that hold a webhook's caller up.
+_RETRY_SECONDS: Final = 30.0
 _RUNS: Final = "SELECT 1 FROM instances WHERE definition = ? AND state = 'active' LIMIT 1"
 
 
@@ -62,9 +72,13 @@ class ConnectorCatalogue:
     Attributes:
         versions: by their keys, the oldest first.
         hooks: by their contexts.
+        missing_cells: those that have not said lately which versions they run.
     """
 
-    def __init__(self, database: sqlite3.Connection, read: Callable[[list[int]], Awaitable[Models]] | None) -> None:
+    def __init__(
+        self, database: sqlite3.Connection, read: Callable[[list[int]], Awaitable[Models]] | None, cells: CellViews
+    ) -> None:
+        self.missing_cells: list[int] = []
         self.versions: dict[int, ModelConnectors] = {}
         self.hooks: dict[str, list[InboundHook]] = {}
         self.has_calls = False
@@ -74,6 +88,13 @@ class ConnectorCatalogue:
         self._latest: set[int] = set()
         self._stamp = 0, 0
         self._reading = asyncio.Lock()
+        self._own: dict[int, ModelConnectors] = {}
+        self._cells = cells
+        # The versions with running instances in each other cell.
+        self._elsewhere: dict[int, dict[int, ModelConnectors]] = {}
+        self._asking = asyncio.Lock()
+        self._asked_at = 0.0
+        self._asked_for = 0
 
     async def refresh(self, stamp: tuple[int, int] | None = None) -> None:
         """Follow the node's models, unless their stamp (`Progress.models`) is the known one."""
@@ -88,11 +109,52 @@ class ConnectorCatalogue:
                     await asyncio.sleep(0)
                 if versions.keys() >= set(models.keys):
                     break
-            self._index({key: versions[key] for key in sorted(models.keys)})
+            self._own = {key: versions[key] for key in models.keys}
+            self._index()
             deployed = sorted({*models.keys} - {*models.deleted})
             self._stamp, self._latest = models.stamp, {*{versions[key].process_id: key for key in deployed}.values()}
 
-    def _index(self, versions: dict[int, ModelConnectors]) -> None:
+    @property
+    def may_lack_versions(self) -> bool:
+        """Whether a version may be unknown, because it was deleted and only other cells have kept it."""
+        _, deletions = self._stamp
+        is_retry_due = bool(self.missing_cells) and time.monotonic() - self._asked_at > _RETRY_SECONDS
+        return deletions > 0 and (deletions != self._asked_for or is_retry_due)
+
+    async def refresh_other_cells(self) -> None:
+        """Find out which versions run in the other cells. Callers that wait together share one round of questions."""
+        if not self._cells.are_several:
+            return
+        wanted_at = time.monotonic()
+        async with self._asking:
+            if self._asked_at > wanted_at:
+                return
+            asked_at = time.monotonic()
+            _, deletions = self._stamp
+            others = self._cells.others
+            answered = await asyncio.gather(*map(self._ask_cell, others))
+            self.missing_cells = [cell for cell, has_answered in zip(others, answered, strict=True) if not has_answered]
+            self._asked_at = asked_at
+            self._asked_for = deletions
+            self._index()
+
+    async def _ask_cell(self, cell: int) -> bool:
+        versions = dict(self.versions)
+        while True:
+            try:
+                async with asyncio.timeout(_ASKING_SECONDS):
+                    content = await self._cells.call(cell, "POST /running-versions", list(versions))
+            except (Refused, TimeoutError):
+                return False
+            running = msgspec.json.decode(content, type=RunningVersions)
+            for key, process_id, packed in running.files:
+                versions[key] = _read_version(key, process_id, zlib.decompress(packed))
+            if versions.keys() >= running.keys:
+                self._elsewhere[cell] = {key: versions[key] for key in running.keys}
+                return True
+
+    def _index(self) -> None:
+        versions = dict(sorted(ChainMap(self._own, *self._elsewhere.values()).items()))
         self.versions = versions
         self.hooks = {}
         self._keys = {}
@@ -108,7 +170,9 @@ class ConnectorCatalogue:
 
     def is_in_use(self, key: int) -> bool:
         """Return whether a version is the latest, or has running instances."""
-        return self.is_latest(key) or bool(self._database.execute(_RUNS, (key,)).fetchone())
+        if self.is_latest(key) or any(key in running for running in self._elsewhere.values()):
+            return True
+        return bool(self._database.execute(_RUNS, (key,)).fetchone())
 
     def needs_history(self, hooks: list[InboundHook]) -> bool:
         """Return whether `select` depends on which instances run."""

@@ -89,8 +89,14 @@ class InboundHooks:
         if state.follower.progress.sealed_for or not state.follower.progress.is_current:
             raise TimeoutError
         await state.refresh()
-        if catalogue.needs_history(self._match(request)):
-            await asyncio.wait_for(state.follower.catch_up(), _find_seconds_left(request))
+        matching = self._match(request)
+        if catalogue.needs_history(matching) or (catalogue.missing_cells and not matching):
+            async with asyncio.timeout(_find_seconds_left(request)):
+                await state.follower.catch_up()
+                await catalogue.refresh_other_cells()
+            # An instance of an earlier version may wait in that cell. After a 404, the caller would not try again.
+            if catalogue.missing_cells:
+                raise TimeoutError
         if not (hooks := catalogue.select(self._match(request))):
             raise Refused(NO_WEBHOOK, HTTPStatus.NOT_FOUND)
         return [it for it in hooks if it.process_id == hooks[0].process_id]

@@ -7,12 +7,16 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 from urllib.parse import quote
 
+import msgspec
+
 from flowplane_engine.languages.bpmn.connector_expressions import SECRET_NAME
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.connectors import schemas
+from flowplane_engine.view.connectors.running_versions import RunningVersions, read_running_versions
 from flowplane_engine.view.connectors.settings import StoredSecret, Switch
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, writing
 
@@ -31,7 +35,8 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.7.0", "runs no connectors"), spread=Spread.REFUSED)
+route = Router[_Request](Since("1.7.0", "runs no connectors"), spread=Spread.FIRST_CELL)
+cell_route = Router[_Request](Since("1.8.0"), dialect=Dialect.REST, is_internal=True, spread=Spread.OWN_CELL)
 
 
 @route("GET", "connectors")
@@ -134,3 +139,8 @@ def delete_connector_secret(request: _Request) -> None:
         raise not_found("The cluster stores no secret of this name.")
     with writing("secrets"):
         secrets.delete(request.name)
+
+
+@cell_route("POST", "/running-versions")
+def _list_running_versions(request: _Request) -> RunningVersions:
+    return read_running_versions(request.database, msgspec.json.decode(request.body, type=set[int]))

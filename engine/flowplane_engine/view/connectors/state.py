@@ -37,6 +37,8 @@ class ConnectorState:
     async def refresh(self) -> None:
         """Know the models that the node had at its last report."""
         await self.catalogue.refresh(self.follower.progress.models)
+        if self.catalogue.may_lack_versions:
+            await self.catalogue.refresh_other_cells()
 
     async def wait_for_calls(self) -> None:
         """Return when the connectors are on, and a model has a REST connector."""

@@ -101,8 +101,12 @@ class RestWorker:
         reply = await self._node.send(poll)
         if not (jobs := _read_jobs(reply.body)["jobs"] if reply.is_success else []):
             await asyncio.sleep(_BUSY_SECONDS if reply.is_success else _RETRY_SECONDS)
-        if any(int(it.process_definition_key) not in self._state.catalogue.versions for it in jobs):
-            await self._state.catalogue.refresh()
+        catalogue = self._state.catalogue
+        needed = {int(it.process_definition_key) for it in jobs}
+        if needed - catalogue.versions.keys():
+            await catalogue.refresh()
+        if needed - catalogue.versions.keys():
+            await catalogue.refresh_other_cells()
         # Otherwise one slow call would keep the whole response in memory.
         return [msgspec.structs.replace(it, variables=it.variables.copy()) for it in jobs]
 

@@ -8,7 +8,6 @@ import math
 import sqlite3
 import time
 from dataclasses import replace
-from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -17,6 +16,7 @@ from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import SECOND, describe_duration, to_datetime
 from flowplane_engine.view.exports import schemas
+from flowplane_engine.view.exports.progress import ExportState
 from flowplane_engine.view.feeds.journal import COPIED, Position
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.rules import EXPORT_BACKOFF
@@ -40,18 +40,6 @@ _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the 
 # The members of a position that mean the same in each view.
 _SHARED: Final = ("sent_count", "rejected_count", "failing_since", "error", "error_at", "rejecting_since", "sent_until")
 _HISTORY: Final = "The export continues by itself, but loses what the history deletes before that."
-
-
-class ExportState(StrEnum):
-    """Whether the destination has what the view has."""
-
-    CURRENT = "current"
-    COPYING = "copying"
-    BEHIND = "behind"
-    FAILING = "failing"
-    PAUSED = "paused"
-    # For the view, which rebuilds or has no space.
-    WAITING = "waiting"
 
 
 class _Replicated(msgspec.Struct):

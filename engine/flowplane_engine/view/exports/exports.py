@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.view.destinations.base.export import Dependencies
@@ -25,6 +28,13 @@ if TYPE_CHECKING:
 _CHECK_SECONDS: Final = 1.0
 
 
+class ClusterName(msgspec.Struct, frozen=True):
+    """How the first cell names the cluster. Without an audience, each cell would use the name of its own folder."""
+
+    name: str
+    id: str = "cluster"
+
+
 class Exports:
     """Keeps an exporter running for each export.
 
@@ -44,11 +54,42 @@ class Exports:
         self._has_any = asyncio.Event()
         self.reload()
 
+    @property
+    def cluster(self) -> str:
+        """The name that tells this cluster from others at a destination. It is the same in all cells."""
+        return self._view.settings.cluster
+
     def reload(self) -> None:
         """Read the stored exports."""
+        exports = self._read_stored()
+        if exports or self.exporters:
+            self._open(exports)
+
+    def expect(self, files: Iterable[bytes]) -> None:
+        """Begin the copies that these files of the first cell call for. As in `change`, that precedes their writing."""
+        for file in files:
+            for entry in msgspec.json.decode(file):
+                with suppress(KeyError, TypeError, msgspec.ValidationError):
+                    exporter = self.exporters[entry["id"]]
+                    if msgspec.convert(entry, type(exporter.export)).needs_copy(exporter.export):
+                        exporter.copy_again()
+
+    def adopt_stored(self) -> None:
+        """As the active view, follow the exports that were copied from the first cell."""
+        cluster = self.cluster
+        exports = self._read_stored()
+        if cluster != self.cluster:
+            self._open(exports)
+        elif exports != self.list_all():
+            self._update(exports)
+
+    def _read_stored(self) -> list[Export]:
+        for cluster in self._store.open(Section.FIRST_CELL, ClusterName).values():
+            self._view = self._view._replace(
+                settings=msgspec.structs.replace(self._view.settings, cluster=cluster.name)
+            )
         self._stored = self._store.open(Section.EXPORTS, EXPORTS)
-        if self._stored or self.exporters:
-            self._open(sorted(self._stored.values(), key=lambda export: export.created_at))
+        return sorted(self._stored.values(), key=lambda export: export.created_at)
 
     def list_all(self) -> list[Export]:
         """Return the exports."""

@@ -14,9 +14,11 @@ from flowplane_engine.protocol.routes.changes import (
     refuse_changes,
 )
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
+from flowplane_engine.protocol.types import Json
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.destinations.registry import EXPORTS
 from flowplane_engine.view.exports import schemas
+from flowplane_engine.view.exports.progress import merge_exports
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_shared.addresses import warn_of_host
 
@@ -31,7 +33,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.5.0", "has no exports"), spread=Spread.REFUSED)
+route = Router[_Request](Since("1.5.0", "has no exports"), spread=Spread.FIRST_CELL)
 
 
 def _describe(exporter: Exporter) -> schemas.Export:
@@ -51,7 +53,19 @@ def _describe(exporter: Exporter) -> schemas.Export:
     return cast("schemas.Export", described)
 
 
-@route("GET", "exports")
+def _merge_lists(request: _Request, parts: list[Json]) -> Json:
+    items = merge_exports(parts, len(request.view.cells.all))
+    return {"items": items, "total": len(items)}
+
+
+def _merge_export(request: _Request, parts: list[Json]) -> Json:
+    for export in merge_exports(parts, len(request.view.cells.all)):
+        if export["id"] == request.name:
+            return export
+    raise _refuse_unknown(request)
+
+
+@route("GET", "exports", merge=_merge_lists)
 def list_exports(request: _Request) -> schemas.Exports:
     """List exports with their state and lag."""
     items = [_describe(exporter) for exporter in request.view.exports.exporters.values()]
@@ -75,7 +89,16 @@ async def _probe(view: _View, export_id: str) -> str:
 
 
 # Whoever names the destination can read there.
-@route("POST", "exports", needs=Scope.READ, own_body=EXPORTS, proxy_status=HTTPStatus.CREATED, probe=_probe)
+@route(
+    "POST",
+    "exports",
+    needs=Scope.READ,
+    own_body=EXPORTS,
+    proxy_status=HTTPStatus.CREATED,
+    probe=_probe,
+    changes_all_cells=True,
+    reveals_secret=True,
+)
 def create_export(request: _Request) -> schemas.CreatedExport:
     """Export to a search server, a Kafka topic, a webhook or a collector of traces.
 
@@ -103,7 +126,7 @@ def create_export(request: _Request) -> schemas.CreatedExport:
     return cast("schemas.CreatedExport", created)
 
 
-@route("GET", "exports/{export_id}", since=FIRST_CHANGES)
+@route("GET", "exports/{export_id}", since=FIRST_CHANGES, part=list_exports, merge=_merge_export)
 def get_export(request: _Request) -> schemas.Export:
     """Read an export."""
     return _describe(_find_exporter(request))
@@ -117,6 +140,7 @@ def get_export(request: _Request) -> schemas.Export:
     own_body=schemas.ExportChange,
     checks_etag=True,
     probe=_probe,
+    changes_all_cells=True,
 )
 def change_export(request: _Request) -> schemas.SavedExport:
     """Change, pause or resume an export.
@@ -141,7 +165,15 @@ def change_export(request: _Request) -> schemas.SavedExport:
     return cast("schemas.SavedExport", _describe(_find_exporter(request)))
 
 
-@route("POST", "exports/{export_id}/rotate-secret", since=FIRST_CHANGES, needs=Scope.READ, checks_etag=True)
+@route(
+    "POST",
+    "exports/{export_id}/rotate-secret",
+    since=FIRST_CHANGES,
+    needs=Scope.READ,
+    checks_etag=True,
+    changes_all_cells=True,
+    reveals_secret=True,
+)
 def rotate_export_secret(request: _Request) -> schemas.CreatedExport:
     """Replace the secret that signs an export's requests.
 
@@ -154,7 +186,7 @@ def rotate_export_secret(request: _Request) -> schemas.CreatedExport:
     return cast("schemas.CreatedExport", {**_describe(_find_exporter(request)), **export.reveal()})
 
 
-@route("DELETE", "exports/{export_id}", checks_etag=True)
+@route("DELETE", "exports/{export_id}", checks_etag=True, changes_all_cells=True)
 def delete_export(request: _Request) -> None:
     """Remove an export.
 
@@ -166,8 +198,12 @@ def delete_export(request: _Request) -> None:
 
 def _find_exporter(request: _Request) -> Exporter:
     if (exporter := request.view.exports.exporters.get(request.name)) is None:
-        raise not_found(f"This cluster has no export {request.name[:100]!r}.")
+        raise _refuse_unknown(request)
     return exporter
+
+
+def _refuse_unknown(request: _Request) -> Refused:
+    return not_found(f"This cluster has no export {request.name[:100]!r}.")
 
 
 def _find_for_change(request: _Request) -> Export:

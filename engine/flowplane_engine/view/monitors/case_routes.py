@@ -42,7 +42,7 @@ FROM monitor_steps WHERE case_number = (SELECT number FROM monitor_cases WHERE m
 ORDER BY {STEP_ORDER}"""
 _STUCK: Final = "number IN (SELECT number FROM stuck_cases WHERE monitor = ? AND {})"
 
-route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.REFUSED)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.FIRST_CELL)
 
 
 @route("GET", "monitors/{monitor_id}/variants")

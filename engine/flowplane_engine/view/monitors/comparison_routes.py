@@ -38,7 +38,7 @@ _NOT_INSTALLED: Final = (
     "--build-arg EXTRA=conformance, or install flowplane-engine[conformance]."
 )
 
-route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.REFUSED)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.FIRST_CELL)
 
 
 @route("GET", "monitors/{monitor_id}/model", since=FIRST_CHANGES)

@@ -39,7 +39,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](FIRST_BUSINESS_KEYS, spread=Spread.REFUSED)
+route = Router[_Request](FIRST_BUSINESS_KEYS, spread=Spread.FIRST_CELL)
 
 
 class BusinessKeyChoice(Input, kw_only=True):
@@ -88,7 +88,7 @@ def get_business_key(request: _Request) -> BusinessKey:
     return {"variable": _find_choice(request)}
 
 
-@route("PUT", "processes/{process_id}/business-key", needs=Scope.READ_VARIABLES)
+@route("PUT", "processes/{process_id}/business-key", needs=Scope.READ_VARIABLES, changes_all_cells=True)
 def choose_business_key(request: _Request, body: BusinessKeyChoice) -> BusinessKey:
     """Choose a process's business key.
 

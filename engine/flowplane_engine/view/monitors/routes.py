@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import (
     make_etag,
@@ -34,7 +34,7 @@ class _View(ReadSide, Protocol):
 
 
 MonitorRequest: TypeAlias = FeatureRequest[_View]
-route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.REFUSED)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.FIRST_CELL)
 
 
 def find_tracker(request: MonitorRequest, monitor_id: str = "") -> Tracker:
@@ -75,6 +75,11 @@ def create_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> 
 
     The monitor begins with the history that the cluster has.
     """
+    if request.view.settings.cells > 1:
+        detail = (
+            "A cluster with several cells cannot have monitors, because the steps of a case lie in different cells."
+        )
+        raise Refused(detail, RpcStatus.UNIMPLEMENTED)
     monitor = _read_monitor(body, "", request.view.follower.progress.now)
     monitors = request.view.monitors
     if monitor.id in monitors.definitions:

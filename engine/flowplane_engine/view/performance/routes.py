@@ -41,7 +41,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0", "does not measure the performance of processes"), spread=Spread.REFUSED)
+route = Router[_Request](Since("1.8.0", "does not measure the performance of processes"), spread=Spread.FIRST_CELL)
 
 
 class _Part(msgspec.Struct):
@@ -161,7 +161,7 @@ def get_performance_settings(request: _Request) -> schemas.PerformanceSettings:
     return _describe_settings(_find_settings(request))
 
 
-@route("PUT", "processes/{process_id}/performance-settings", needs=Scope.READ_VARIABLES)
+@route("PUT", "processes/{process_id}/performance-settings", needs=Scope.READ_VARIABLES, changes_all_cells=True)
 def set_performance_settings(request: _Request, body: schemas.PerformanceChoice) -> schemas.PerformanceSettings:
     """Replace a process's target time and split.
 

@@ -26,7 +26,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.7.0", "has no sender keys"), spread=Spread.REFUSED)
+route = Router[_Request](Since("1.7.0", "has no sender keys"), spread=Spread.FIRST_CELL)
 
 
 @route("GET", "sender-keys")

@@ -104,7 +104,7 @@ class SettingsStore:
     """A section is read once, as a whole. Models are large, so each is read when it is needed."""
 
     def __init__(self, data: Path) -> None:
-        self.on_change: Callable[[Path], None] | None = None
+        self.listeners: list[Callable[[Path], None]] = []
         self._data = data
         self._files: dict[Section, list[EntryFile[Any]]] = {}
         self._model_stalls: dict[tuple[str, str], list[Stall]] = {}
@@ -116,7 +116,7 @@ class SettingsStore:
         for name, kind in (kinds if isinstance(kinds, Mapping) else {first: kinds}).items():
             stem = section if name == first else f"{section}-{name}"
             for end in ("", _LATER, _PAUSED) if "is_paused" in kind.__struct_fields__ else ("",):
-                files[kind, end] = EntryFile(self._data / f"{stem}{end}.json", kind, self._note_change)
+                files[kind, end] = EntryFile(self._data / f"{stem}{end}.json", kind, self.note_change)
         self._files[section] = list(files.values())
         return Entries(files)
 
@@ -149,10 +149,11 @@ class SettingsStore:
             *(stall for stalls in self._model_stalls.values() for stall in stalls),
         ]
 
-    def _note_change(self, file: Path) -> None:
-        if self.on_change is not None:
-            self.on_change(file)
+    def note_change(self, file: Path) -> None:
+        """Tell the listeners that a file was written or deleted."""
+        for listener in self.listeners:
+            listener(file)
 
     def _open_model(self, model_id: str, kind: type[_Entry], folder: str) -> EntryFile[_Entry]:
         # The file's name is a user's text, which no log may have.
-        return EntryFile(self._data / folder / f"{model_id}.json", kind, self._note_change, logged_as="model")
+        return EntryFile(self._data / folder / f"{model_id}.json", kind, self.note_change, logged_as="model")

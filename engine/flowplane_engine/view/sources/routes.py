@@ -37,7 +37,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](FIRST_EVENTS, spread=Spread.REFUSED)
+route = Router[_Request](FIRST_EVENTS, spread=Spread.FIRST_CELL)
 
 
 def _describe(reader: Reader) -> schemas.SavedSource:

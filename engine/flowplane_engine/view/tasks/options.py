@@ -67,7 +67,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0", "has no columns in its task lists"), spread=Spread.REFUSED)
+route = Router[_Request](Since("1.8.0", "has no columns in its task lists"), spread=Spread.FIRST_CELL)
 
 
 def _merge_options(_request: _Request, parts: list[TaskOptions]) -> TaskOptions:

@@ -1,11 +1,11 @@
 """Erased data leaves every file of real nodes, and no restore brings it back."""
 
 import gzip
-from contextlib import suppress
 
 import pytest
 from tests.languages.bpmn.build import process, service_task, start
 from tests.node.backup.store import Prefix, back_up, restart
+from tests.node.canary import list_files_with_data
 from tests.node.cluster.client import wait_until
 from tests.node.cluster.lost_disks import decide_to_continue, take_disks
 from tests.node.cluster.nodes import Cluster
@@ -18,14 +18,6 @@ pytestmark = pytest.mark.timeout(600)
 
 KEY = "ann-canary@example.org"
 SEALING = {"FLOWPLANE_ENGINE_SEALING_KEYS": "x" * 40}
-
-
-def list_files_with_data(folder):
-    found = []
-    for file in folder.rglob("*"):
-        with suppress(OSError):
-            found += [str(file.relative_to(folder))] if b"canary" in file.read_bytes() else []
-    return found
 
 
 def fill(client):

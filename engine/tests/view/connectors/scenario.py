@@ -38,7 +38,7 @@ class ConnectorScenario(ViewScenario):
 
         model = process(*path)
         self.do(self.engine.deploy, [("model.bpmn", model)])
-        self.connectors.catalogue = ConnectorCatalogue(self.database, read_models)
+        self.connectors.catalogue = ConnectorCatalogue(self.database, read_models, self.view.cells)
         asyncio.run(self.connectors.catalogue.refresh())
 
     def run(self, task, **variables):

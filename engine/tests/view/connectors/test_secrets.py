@@ -127,7 +127,9 @@ def test_a_webhooks_address_is_hidden_from_those_who_may_only_read():
         return Models((1, 0), [1], [], [(1, "process", zlib.compress(process(start(extensions=webhook("orders")))))])
 
     scenario = ViewScenario()
-    scenario.view.connectors.catalogue = catalogue = ConnectorCatalogue(scenario.database, read_models)
+    scenario.view.connectors.catalogue = catalogue = ConnectorCatalogue(
+        scenario.database, read_models, scenario.view.cells
+    )
     asyncio.run(catalogue.refresh())
     paths = [scenario.ask("connectors", scopes=it)["webhooks"][0]["path"] for it in (None, {"workflows:read"})]
     assert paths == ["/inbound/orders", None]

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 
 import httpx
 import pytest
+from flowplane_engine.protocol.cells import CellMap
 from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.feeds.rows import records
 from flowplane_engine.view.history import retention
@@ -190,6 +191,34 @@ def test_instances_are_deleted_by_size_age_and_outcome(tmp_path, proxy, indices)
     proxy.responses.clear()
     assert (clean_up(), len(indices.names())) == ({canceled, running}, 2)
     assert (clean_up(60, max_bytes=0), len(indices.names())) == ({running}, 1)
+
+
+def test_cells_share_the_indices_and_each_cleans_up_only_its_own_records(tmp_path, proxy, indices):
+    # As texts, the keys of partition 10 lie among those of partition 1.
+    cells = [ExportScenario(tmp_path / str(cell), partition) for cell, partition in ((1, 1), (2, 10))]
+    for number, cell in enumerate(cells, 1):
+        (tmp_path / str(number)).mkdir()
+        cell.view.follower.progress.cells = CellMap(number, (1, 2), size=9)
+        cell.restart(cells=2, cluster="both")
+        assert cell.create_export(proxy.destination(indices.prefix)).status == 200
+    completed = [cell.finish() for cell in cells]
+    running = [cell.start() for cell in cells]
+    expected = dict.fromkeys(completed, "completed") | dict.fromkeys(running, "active")
+
+    def clean_up(*chosen):
+        for cell in chosen:
+            cell.restart()
+            assert cell.export()["error"] is None
+        return indices.states()
+
+    assert clean_up(*cells, *cells) == expected
+    indices.request("DELETE", f"/{indices.prefix}.*")
+    indices.request("DELETE", f"/_index_template/{indices.prefix}")
+    assert clean_up(*cells) == expected
+    for cell, key in zip(cells, completed, strict=True):
+        cell.wait(31 * DAY_SECONDS)
+        del expected[key]
+        assert clean_up(cell) == expected
 
 
 def test_a_probe_checks_credentials_and_prefix(scenario):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
@@ -12,6 +12,7 @@ from flowplane_engine.view.actions.erasure import removal
 from flowplane_engine.view.actions.erasure.search import Search, list_tree
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.stalls.stall import Reason
 
 if TYPE_CHECKING:
     import sqlite3
@@ -121,10 +122,15 @@ class Eraser:
         self._database.executemany("DELETE FROM topics WHERE (name, correlation_key) = (?, ?)", topics)
         # An alert may go on quoting later data with the same key, which says nothing about the logs.
         matched = set(search.matched)
-        removal.redact_alerts(
-            self._database, lambda stall, time: any(search.names(it, time) for it in removal.list_quotes(stall))
-        )
+        removal.redact_alerts(self._database, self._quotes_erased)
         search.matched = matched
+
+    def _quotes_erased(self, stall: dict[str, Any], time: int) -> bool:
+        search = self._search
+        place = stall.get("process_id"), stall.get("element_id")
+        if stall.get("reason") == Reason.INCIDENT and search.names_place(place, time):
+            return True
+        return any(search.names(it, time) for it in removal.list_quotes(stall))
 
 
 async def _collect(portions: Iterator[list[_Item]]) -> set[_Item]:

@@ -9,18 +9,19 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from flowplane_engine.protocol.erasures import EVENT_LOG, Erasure, Purge, make_digest
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.protocol.routes.changes import make_etag
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.view.actions.erasure.cleanings import Cleaning, CleaningProgress, Cleanings
 from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, has_capacity, make_id
 from flowplane_engine.view.actions.erasure.eraser import Eraser, send_purge
 from flowplane_engine.view.actions.erasure.removal import remove_deleted, rewrite_file
 from flowplane_engine.view.actions.erasure.schemas import ErasedCounts
-from flowplane_engine.view.actions.erasure.search import Search, find_deletable, name_deletion
+from flowplane_engine.view.actions.erasure.search import Search, find_deletable, list_incident_places, name_deletion
 from flowplane_engine.view.history.tables.database import count_rebuilds
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.settings.store import SettingsStore
 
@@ -52,6 +54,7 @@ _OLD_DATA: Final = (
     "If this lasts, ask an operator to delete it."
 )
 _NOT_PURGED: Final = "The logs wait until all nodes run engine 1.7.0 or later, and the engine accepts new work."
+_CELLS_NOT_PURGED: Final = "The logs wait until all cells run, and accept new work."
 
 
 class Erasures:
@@ -66,6 +69,7 @@ class Erasures:
         node: NodeClient,
         forget_copies: Callable[[], None],
         *,
+        cells: CellViews,
         key_sources: frozenset[str],
     ) -> None:
         """`forget_copies` drops what other parts keep of deleted rows."""
@@ -75,6 +79,9 @@ class Erasures:
         self._rewritten: set[str] = set()
         self._obstacle = ""
         self.is_active = False
+        self.on_add: Callable[[], None] = lambda: None
+        self._cells = cells
+        self._cleanings = Cleanings(cells, node)
         self._database = database
         self._follower = follower
         self._events = events
@@ -96,10 +103,29 @@ class Erasures:
         self.entries = self._store.open(Section.ERASURES, Erasure)
         self._has_news.set()
 
-    def add(self, erasure: Erasure) -> None:
-        """Store an erasure, and begin with it. Raises `OSError`."""
-        self.entries.put(erasure)
+    def list_with_restored(self) -> list[Erasure]:
+        """Return all that apply to the view's files, also those of a restore that are not stored yet."""
+        return [it for it in (*self.entries.values(), *self._restored.entries) if not it.is_logs_only]
+
+    def add(self, *erasures: Erasure) -> None:
+        """Store erasures, and begin with them. Raises `OSError`."""
+        self.entries.put_all(erasures)
         self._has_news.set()
+        self.on_add()
+
+    def clean_for_cell(self, cleaning: Cleaning) -> CleaningProgress:
+        """Begin the cleaning that another cell asks for, unless it has begun. Raises `OSError`."""
+        if cleaning.id not in self.entries:
+            erasure = replace(self.draft(self._follower.progress.now, tuple(self._key_sources)), **asdict(cleaning))
+            if erasure.is_logs_only:
+                erasure = replace(erasure, erased_at=read_wall_ms())
+            # The last finished one stays, because its time ends the archive's chain.
+            earlier = [it for it in self.entries.values() if it.for_cell == cleaning.for_cell]
+            kept_at = max((it.clean_at for it in earlier), default=0)
+            self.entries.exchange({it.id for it in earlier if not it.clean_at or it.clean_at < kept_at}, erasure)
+            self._has_news.set()
+        erasure = self.entries[cleaning.id]
+        return CleaningProgress(bool(erasure.clean_at), self.list_obstacles(erasure))
 
     def draft(self, now: int, own_sources: tuple[str, ...]) -> Erasure:
         """Return an erasure that names nothing yet."""
@@ -115,6 +141,8 @@ class Erasures:
         erasure = self.draft(max(self._follower.as_of, *starts.values()), own_sources)
         counts = dict.fromkeys(ErasedCounts.__annotations__, 0) | {"instance_count": len(starts)}
         roots = {make_digest(erasure.secret, name_deletion(key)): start for key, start in starts.items()}
+        if not self._cells.is_first:
+            erasure = replace(erasure, incident_places=list_incident_places(self._database, list(starts)))
         self._collector.add(self.entries, replace(erasure, roots=roots, counts=counts, is_deletion=True))
         self._has_news.set()
         # If the removal fails, the next pass must not wait.
@@ -126,7 +154,10 @@ class Erasures:
 
     def list_rewritten(self) -> tuple[str, ...]:
         """Return the ids of the unfinished erasures of which this view's files have no byte."""
-        return tuple(it.id for it in self.entries.values() if not it.clean_at and it.id in self._rewritten)
+        return tuple(it.id for it in self.entries.values() if not it.clean_at and self._is_rewritten(it))
+
+    def _is_rewritten(self, erasure: Erasure) -> bool:
+        return erasure.is_logs_only or erasure.id in self._rewritten
 
     def list_obstacles(self, erasure: Erasure) -> list[str]:
         """Return what keeps an unfinished erasure from becoming clean."""
@@ -134,14 +165,18 @@ class Erasures:
         obstacles = [self._obstacle] if self._obstacle else []
         if progress.uploaded_erasures is not None and erasure.id not in progress.uploaded_erasures:
             obstacles.append(_NOT_UPLOADED)
-        obstacles += map(_NODE_DOWN.format, sorted(progress.missing_nodes))
-        obstacles += map(_OLD_DATA.format, progress.nodes_with_old_data)
-        standbys = sorted(progress.rewritten_erasures.items())
-        return obstacles + [_NOT_AT_STANDBY.format(node) for node, ids in standbys if erasure.id not in ids]
+        late_standbys = [node for node, ids in progress.rewritten_erasures.items() if erasure.id not in ids]
+        for text, nodes in (
+            (_NODE_DOWN, list(progress.missing_nodes)),
+            (_OLD_DATA, progress.nodes_with_old_data),
+            (_NOT_AT_STANDBY, late_standbys),
+        ):
+            obstacles += [text.format(progress.cells.first_node + node) for node in sorted(nodes)]
+        return obstacles + self._cleanings.list_obstacles(erasure)
 
     async def prepare(self) -> None:
         """Delete what a restore has brought back, before a client or an export can read it."""
-        erasures = [*self.entries.values(), *self._restored.entries]
+        erasures = self.list_with_restored()
         if erasures and not self._is_applied(self._make_mark(erasures)):
             eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_sources))
             await eraser.erase_instances(None)
@@ -155,9 +190,14 @@ class Erasures:
     async def wait_until_erased(self) -> None:
         """Return when the engine has also given up the running instances and messages that `prepare` has left."""
         self._collector.open_id = ""
-        erasures = [*self.entries.values(), *self._restored.entries]
+        erasures = self.list_with_restored()
         if erasures and not self._is_applied(self._make_mark(erasures)):
             await self._has_erased.wait()
+
+    async def wait_for_copies(self) -> None:
+        """Return when the rows are gone that the first cell's erasures name."""
+        while any(it.cell_times and not it.erased_at for it in self.entries.values()):
+            await asyncio.sleep(_INTERVAL_SECONDS)
 
     def _reopen(self) -> None:
         """Begin those erasures again. Their new end also ends a chain that has copied the files meanwhile."""
@@ -212,7 +252,7 @@ class Erasures:
 
     def _list_due(self) -> list[Erasure]:
         """A standby follows the active view, because after a takeover it needs the rows to send the commands."""
-        closed = (it for it in self.entries.values() if it.id != self._collector.open_id)
+        closed = (it for it in self.entries.values() if it.id != self._collector.open_id and not it.is_logs_only)
         return [it for it in closed if it.erased_at or self.is_active]
 
     def _make_mark(self, erasures: list[Erasure]) -> str:
@@ -272,6 +312,15 @@ class Erasures:
     async def lead(self) -> None:
         """As the active view, clean the logs until this is cancelled."""
         self._reopen()
+        work = [self._finish_erasures()]
+        if self._follower.progress.cells.size:
+            work.append(self._cleanings.run(self._list_unclean))
+        await asyncio.gather(*work)
+
+    def _list_unclean(self) -> list[Erasure]:
+        return [it for it in self.entries.values() if it.erased_at and not it.clean_at]
+
+    async def _finish_erasures(self) -> None:
         purged: list[Erasure] = []
         missing: set[int] = set()
         while True:
@@ -281,10 +330,12 @@ class Erasures:
             if were_missing - missing:
                 # A node that returns still has its old snapshots.
                 purged = []
-            due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
-            done = [it.id for it in due if it in purged and it.id in self._rewritten and not self.list_obstacles(it)]
+            due = [it for it in self._list_unclean() if self._cleanings.is_done(it)]
+            done = [it.id for it in due if it in purged and self._is_rewritten(it) and not self.list_obstacles(it)]
             self._note(done, clean_at=read_wall_ms())
-            if any(it not in purged for it in due) and self._is_applied(self._erased_mark):
+            if all(it in purged for it in due):
+                continue
+            if all(it.is_logs_only for it in due) or self._is_applied(self._erased_mark):
                 await self._clean_logs()
                 purged = due
 
@@ -292,7 +343,7 @@ class Erasures:
         """Return when the logs have lost all that they have now. That takes two later snapshots on each node."""
         pause = _INTERVAL_SECONDS
         while (ends := await send_purge(self._node, Purge(pads=True))) is None:
-            self._obstacle = _NOT_PURGED
+            self._obstacle = _CELLS_NOT_PURGED if self._cells.are_several else _NOT_PURGED
             pause = min(4 * pause, _MAX_PAUSE_SECONDS)
             await asyncio.sleep(pause)
         self._obstacle = ""

@@ -29,7 +29,8 @@ _ATTACHED: Final = f"""WITH erased AS (SELECT value FROM json_each(?1))
 SELECT id, coalesce(
     (SELECT instance NOT IN erased FROM attachments WHERE id = used.id),
     EXISTS (SELECT 1 FROM attachment_references WHERE id = used.id AND instance NOT IN erased)
-) FROM ({select_ids("SELECT * FROM erased")}) used"""
+        OR id IN (SELECT value FROM json_each(?3))
+) FROM ({select_ids("SELECT * FROM erased")} UNION SELECT value FROM json_each(?2)) used"""
 # What a client can delete: its key, and the query for its start. A restore may make an instance run again.
 _DELETABLE: Final = {
     "key": "CASE WHEN is_partial THEN 0 ELSE started_at END FROM instances WHERE state != 'active'",
@@ -58,6 +59,7 @@ class Search:
         self._event_keys = {path for it in erasures for path in it.event_keys}
         self._variable_keys = {place for it in erasures for place in it.variable_keys}
         self._shared = {digest for it in erasures for digest in it.shared_attachments}
+        self._cleanings = [it for it in erasures if it.for_cell]
         self._by_digest: dict[str, list[Erasure]] = {}
         for erasure in erasures:
             for digest in (erasure.business_key, *erasure.roots, *erasure.attachments):
@@ -81,6 +83,10 @@ class Search:
         ]
         self.matched.update(found)
         return bool(found)
+
+    def names_place(self, place: object, time: int) -> bool:
+        """Return whether another cell has erased an incident of this process and element at or after this time."""
+        return any(place in it.incident_places and time <= it.created_at for it in self._cleanings)
 
     def find_roots(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of top-level instances, some of them repeatedly."""
@@ -225,13 +231,26 @@ def has_cases(database: sqlite3.Connection) -> bool:
     return bool(has_table and database.execute("SELECT 1 FROM monitor_cases").fetchone())
 
 
-def list_attachment_ids(database: sqlite3.Connection, instances: list[int]) -> tuple[list[str], list[str]]:
+def list_attachment_ids(
+    database: sqlite3.Connection,
+    instances: list[int],
+    further: Sequence[str] = (),
+    shared_elsewhere: Sequence[str] = (),
+) -> tuple[list[str], list[str]]:
     """Return the ids of the attachments that are these instances' own, and of those that they share with others.
 
     The instance in the metadata decides, or else the references do. Deleted ones count, because backups have them.
+    In other cells, these instances refer to the `further` ids, and other instances to those `shared_elsewhere`.
     """
-    rows = database.execute(_ATTACHED, (json.dumps(instances),)).fetchall()
+    rows = database.execute(_ATTACHED, [json.dumps(it) for it in (instances, further, shared_elsewhere)]).fetchall()
     return [it for it, is_shared in rows if not is_shared], [it for it, is_shared in rows if is_shared]
+
+
+def list_incident_places(database: sqlite3.Connection, instances: list[int]) -> frozenset[tuple[str, str]]:
+    """Return the ids of the processes and elements at which these instances had an incident with a message."""
+    query = """SELECT process_id, element_id FROM incidents CROSS JOIN steps ON id = step
+        WHERE message != '' AND instance IN (SELECT value FROM json_each(?))"""
+    return frozenset(database.execute(query, (json.dumps(instances),)))
 
 
 def name_deletion(key: int) -> int:

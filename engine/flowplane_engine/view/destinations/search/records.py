@@ -10,8 +10,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.storage.layout import FIRST_CELL
+
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
 _KEYWORD: Final = {"type": "keyword", "ignore_above": 1000}
 _TEXT: Final = {"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}}
@@ -38,14 +40,19 @@ _SHARDS: Final = {"number_of_shards": 1, "auto_expand_replicas": "0-1"}
 _PRIORITY: Final = 200
 
 
-def make_template(indices: str, cluster: str, *, sets_shards: bool = True) -> dict[str, Any]:
-    """Return the template for the indices of this pattern."""
+def make_template(
+    indices: str, cluster: str, cells: Collection[int] = (), *, sets_shards: bool = True
+) -> dict[str, Any]:
+    """Return the template for the indices of this pattern. `cells` are those that have begun to fill them."""
+    meta: dict[str, Any] = {"cluster": cluster}
+    if set(cells) - {FIRST_CELL}:
+        meta["cells"] = sorted(cells)
     settings = {**(_SHARDS if sets_shards else {}), "analysis": _ANALYSIS}
     return {
         "index_patterns": [indices],
         "priority": _PRIORITY,
         "template": {"settings": settings, "mappings": {"dynamic": False, "properties": _FIELDS}},
-        "_meta": {"cluster": cluster},
+        "_meta": meta,
     }
 
 

@@ -7,7 +7,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.core.partitioning import MAX_PARTITIONS
+from flowplane_engine.protocol.cells import CellMap
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.times import DAY, to_datetime
+from flowplane_engine.view.history.tables.database import key_range
 
 if TYPE_CHECKING:
     import sqlite3
@@ -41,7 +45,7 @@ class _Count(msgspec.Struct):
 
 
 class SearchRetention:
-    """What is running always stays."""
+    """What is running always stays. The cells of a cluster share the indices, and each deletes only its own records."""
 
     def __init__(
         self, client: SearchClient, view: ViewSettings, database: sqlite3.Connection, follower: Follower
@@ -50,6 +54,8 @@ class SearchRetention:
         self._view = view
         self._database = database
         self._follower = follower
+        self._own = _select_cell(follower.progress.cells, view.cells)
+        self._were_empty: set[str] = set()
 
     async def apply(self) -> AsyncIterator[None]:
         """Yield after each few requests. Raises `RemoteFailed`."""
@@ -81,7 +87,7 @@ class SearchRetention:
 
     async def _free_space(self) -> AsyncIterator[None]:
         # The server's own figures count deleted records until it merges its files, so they would delete too much.
-        sizes = await self._client.sum_bytes({"match_all": {}}, "record", _RECORD_KINDS)
+        sizes = await self._client.sum_bytes(self._own, "record", _RECORD_KINDS)
         excess = sum(sizes.values()) - _SIZE_FACTOR * self._view.max_bytes
         for outcome, _ in _OUTCOMES:
             while excess > 0 and (found := await self._find_instances(outcome, "ended_at")):
@@ -94,24 +100,56 @@ class SearchRetention:
                 yield
 
     async def _delete_empty_indices(self) -> AsyncIterator[None]:
+        if self._follower.progress.cells.own != FIRST_CELL:
+            return
         client = self._client
+        were_empty = self._were_empty
+        self._were_empty = set()
         # This lists indices without an alias too. Elastic Serverless hides most of their settings.
         for index in await client.request(f"GET {client.indices}/_alias", dict):
             if _DAILY_INDEX.fullmatch(index) and index.startswith(client.indices.removesuffix("*")):
                 await client.request(f"POST {index}/_refresh", dict)
                 if not (await client.request(f"GET {index}/_count", _Count)).count:
-                    await client.request(f"DELETE {index}", dict)
+                    if self._view.cells == 1 or (index in were_empty and self._is_expired(index)):
+                        await client.request(f"DELETE {index}", dict)
+                    else:
+                        # Another cell may be writing its first record.
+                        self._were_empty.add(index)
                 yield
+
+    def _is_expired(self, index: str) -> bool:
+        return index.rpartition(".")[2] < f"{to_datetime(self._follower.progress.now - _TROUBLED_MS):%Y-%m-%d}"
 
     async def _find_instances(self, conditions: Sequence[object], order: str) -> list[str]:
         sort = [{order: {"unmapped_type": "keyword"}}]
-        hits = await self._client.search(_all_of(_INSTANCE, *conditions), ["record"], _AT_ONCE, sort=sort)
+        hits = await self._client.search(_all_of(_INSTANCE, self._own, *conditions), ["record"], _AT_ONCE, sort=sort)
         return [hit.id for hit in hits]
 
     async def _delete(self, instances: Sequence[str]) -> None:
         # An instance's own record goes last, because the others are found through it.
         await self._client.change("delete", {"bool": {"filter": _belongs_to(instances), "must_not": _INSTANCE}})
         await self._client.change("delete", {"ids": {"values": instances}})
+
+
+def _select_cell(cells: CellMap, count: int) -> dict[str, Any]:
+    """Return a query for a cell's records. The last cell also has those of cells that the cluster no longer has."""
+    if count == 1:
+        return {"match_all": {}}
+    low = key_range((cells.own - 1) * cells.size + 1)[0]
+    high = key_range(cells.own * cells.size if cells.own < count else MAX_PARTITIONS)[1]
+    # The server compares keys as texts, which is right only among those of one length.
+    ranges = [
+        _all_of(
+            {
+                "range": {
+                    "instance_key": {"gte": str(max(low, 10 ** (digits - 1))), "lte": str(min(high, 10**digits - 1))}
+                }
+            },
+            {"wildcard": {"instance_key": "?" * digits}},
+        )
+        for digits in range(len(str(low)), len(str(high)) + 1)
+    ]
+    return {"bool": {"should": ranges, "minimum_should_match": 1}}
 
 
 def _all_of(*conditions: object) -> dict[str, Any]:

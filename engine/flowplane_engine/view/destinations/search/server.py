@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.view.destinations.base.destination import Destination
 from flowplane_engine.view.destinations.search.client import NOT_UNDERSTOOD, BadRequest, SearchClient, refuse
 from flowplane_engine.view.destinations.search.records import (
@@ -73,6 +74,7 @@ class SearchServer(Destination[Record]):
     ) -> None:
         self._prefix = settings.index_prefix
         self._view = view
+        self._cell = follower.progress.cells.own
         self._client = SearchClient(settings, view.networks)
         self._retention = SearchRetention(self._client, view, database, follower)
         # Kept across failures, because a server may store the template and then fail to say so.
@@ -81,23 +83,28 @@ class SearchServer(Destination[Record]):
     async def probe(self) -> str:
         """Only read, because the exporter must be the one that finds the template missing."""
         # Any web server may respond with 404 for the template.
-        if not await self._has_template():
+        if not await self._read_template_cells():
             await self._client.request(f"POST {self._client.indices}/_search?size=0", dict)
         return "The search server accepts the credentials, and no other cluster uses the prefix."
 
     async def prepare(self) -> bool:
-        """Store the template, and return whether it is new."""
+        """Store the template, and return whether it is new to this cell.
+
+        If two cells store it at once, one of them may not be listed. That one copies again, with the same ids.
+        """
         client = self._client
         path = f"_index_template/{self._prefix}"
-        self._was_missing |= not await self._has_template()
+        cells = await self._read_template_cells()
+        self._was_missing |= self._cell not in cells
+        cells.add(self._cell)
         # Searches must find what was sent before a restart or a rebuild.
         await client.request(f"POST {client.indices}/_refresh", dict)
         try:
-            await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster))
+            await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster, cells))
         except BadRequest:
             # Elastic Serverless manages shards itself. Asking a server for its kind would need another permission.
             await client.request(
-                f"PUT {path}", dict, make_template(client.indices, self._view.cluster, sets_shards=False)
+                f"PUT {path}", dict, make_template(client.indices, self._view.cluster, cells, sets_shards=False)
             )
         is_new = self._was_missing
         self._was_missing = False
@@ -120,13 +127,14 @@ class SearchServer(Destination[Record]):
         """Apply the retention."""
         return self._retention.apply()
 
-    async def _has_template(self) -> bool:
+    async def _read_template_cells(self) -> set[int]:
+        """Return the cells that have stored the template, or none if it is missing."""
         route = f"GET _index_template/{self._prefix}"
         found = (await self._client.request(route, _Templates, if_missing=_Templates([]))).index_templates
         # Two clusters would overwrite and delete each other's records.
         if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
             raise RemoteFailed(_TAKEN)
-        return bool(found)
+        return {cell for it in found for cell in it.index_template.meta.get("cells", [FIRST_CELL])}
 
     async def _find_earlier(self, records: Sequence[Record]) -> dict[str, Hit]:
         """Return the records of instances whose start a rebuild has lost. It decides which index has them."""

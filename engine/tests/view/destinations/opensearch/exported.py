@@ -3,6 +3,7 @@
 import asyncio
 from collections import Counter
 
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.messages import ViewSettings
 from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.history.projection import Projection
@@ -39,9 +40,11 @@ class Indices:
 class ExportScenario(ViewScenario):
     """The export works only within `export`."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, partition=1):
         settings = ViewSettings(str(folder), networks=(NETWORK,), cluster=str(folder))
         super().__init__(process(start(), service_task("pay"), end()), settings=settings)
+        if partition > 1:
+            self.engine.state.last_key = partition << PARTITION_SHIFT
 
     def create_export(self, destination, scopes=None, **members):
         body = {"kind": "search", "destination": destination, "includes_variables": True, **members}

@@ -1,0 +1,11 @@
+"""Searches data folders for the word that marks a test's personal data."""
+
+from contextlib import suppress
+
+
+def list_files_with_data(folder):
+    found = []
+    for file in folder.rglob("*"):
+        with suppress(OSError):
+            found += [str(file.relative_to(folder))] if b"canary" in file.read_bytes() else []
+    return found

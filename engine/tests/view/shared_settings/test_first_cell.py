@@ -1,0 +1,76 @@
+"""What runs only in cell 1 works through any node, and for the instances of every cell."""
+
+import json
+
+import pytest
+from tests.languages.bpmn.build import catch, end, message, process, receive_task, service_task, start
+from tests.node.cluster.client import wait_until
+from tests.node.rest.client import result_of
+from tests.view.connectors.parts import SECRET, EchoServer, rest_task, webhook
+from tests.view.events.sending import create_key, event, post, send, wait_for_status
+from tests.view.shared_settings.parts import read_stored, restart_cell
+from tests.view.sources.reading import SourceClient
+
+pytestmark = pytest.mark.faults
+
+
+def test_events_sender_keys_and_drafts_are_the_same_at_every_node(first, second):
+    path, secret = create_key(second, "shop")
+    assert send(second, event(1), {"authorization": secret}) == (1, 0)
+    assert send(first, event(1), {"authorization": secret}) == (0, 1)
+    assert [it["id"] for it in second.ask("events")["items"]] == ["1"]
+    first.change("DELETE", path)
+    wait_for_status(second, secret, 401)
+
+    second.change("PUT", "drafts/order", name="Order", file_type="bpmn", content_base64="PA==")
+    assert first.ask("drafts/order")["name"] == "Order"
+
+
+def test_connectors_serve_a_deleted_version_that_only_another_cell_still_runs(cluster, first, second):
+    with EchoServer() as server:
+        second.store_secret("KEY", SECRET)
+        hook = webhook("paid", correlationKeyExpression="=request.body.order")
+        steps = (
+            catch("wait", message("paid", "=order"), extensions=hook),
+            rest_task(server.url, {"headers.key": "secrets.KEY"}),
+        )
+        (deployed,) = second.deploy(process(start(), *steps, service_task("ship"), process_id="paying"))
+        key = second.start_in(2, "paying", order="o-1")
+        second.post(f"resources/{deployed['processDefinition']['processDefinitionKey']}/deletion")
+
+        cluster.kill_cell(1)
+        assert second.hook("paid", json={"order": "o-1"}).status_code == 503
+        assert post(second, event(2)).status_code == 503
+        assert post(second, event(2), {"authorization": "fpe_unknown"}).status_code == 503
+        cluster.kill_cell(2)
+        restart_cell(cluster, 1)
+        assert first.hook("paid", json={"order": "o-1"}).status_code == 503
+        assert result_of(first.request("GET", "connectors"))["view"]["missing_cells"] == [2]
+        restart_cell(cluster, 2)
+
+        assert wait_until(lambda: {second.hook("paid", json={"order": "o-1"}).status_code} - {503}) == {200}
+        assert [it["processInstanceKey"] for it in wait_until(lambda: second.take_jobs("ship"))] == [key]
+        assert [it["headers"]["key"] for it in server.requests] == [SECRET]
+    assert read_stored(cluster.nodes[1], "secrets") == []
+    assert second.hook("unknown").status_code == 404
+
+
+def test_every_node_warns_while_the_connectors_are_off(second):
+    model = process(start(extensions=webhook("new")), end(), process_id="hooked")
+    second.switch(False)
+    wait_until(lambda: "switched off" in str(second.list_warnings(model)))
+    assert second.hook("new").status_code == 404
+
+
+def test_a_source_reads_each_record_once_for_the_instances_of_all_cells(cluster, second, kafka):
+    second.deploy(
+        process(start(), receive_task("wait", message("sent", "=order")), service_task("bill"), process_id="read")
+    )
+    keys = {int(second.start_in(cell, "read", order=f"o-{cell}")) for cell in (1, 2)}
+    topic = kafka.create_topic(1)
+    with SourceClient(cluster.nodes[1], kafka) as client:
+        source = client.add(topic, message={"name": "sent", "correlation_key": "data.order"})
+        client.wait_for(source, state="current")
+        kafka.send(topic, *(json.dumps({"order": f"o-{cell}"}).encode() for cell in (1, 2)))
+        cluster.wait_for_jobs("bill", keys)
+    assert read_stored(cluster.nodes[1], "sources") == []
