@@ -86,11 +86,11 @@ class Modifier:
         element = find_element(scope.process, element_id)
         path = list_scopes(element)[::-1]
         if scope not in path:
-            raise _invalid(f"The element {element_id!r} is not inside {scope.id!r}.")
+            raise _invalid(f"The element {element.label} is not inside {scope.label}.")
         path = path[path.index(scope) :]
         if any(around.behavior is Behavior.LOOP for around in path):
             raise _invalid(
-                f"The element {element_id!r} cannot be activated: it is inside a multi-instance activity. "
+                f"The element {element.label} cannot be activated: it is inside a multi-instance activity. "
                 "Name one of its instances as the ancestor, or move a token within it."
             )
         return [*path[1:], element]
@@ -160,7 +160,7 @@ class Modifier:
             if len(reusable) > 1:
                 keys = shorten(", ".join(str(instance.key) for instance in reusable), 500)
                 raise _invalid(
-                    f"The element {entry.activation.element_id!r} is inside {element.id!r}, which has "
+                    f"The element {entry.activation.element_id!r} is inside {element.label}, which has "
                     f"{len(reusable):,} active instances. Name one of them as the ancestor: {keys}."
                 )
             scope = reusable[0]
@@ -222,7 +222,7 @@ class Modifier:
             shared_scopes = (scope for scope in ancestors_of(source) if scope is not source and scope.element in scopes)
             ancestor = next(shared_scopes, ancestor)
         if ancestor.is_compensating:
-            raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
+            raise _invalid(f"No element can be activated in {ancestor.element.label}, which is being compensated.")
         if source is not None and source.is_cancelled:
             _check_not_listening(source)
         else:
@@ -231,7 +231,7 @@ class Modifier:
         for scope_id, variables in activation.variables:
             check_room(self._tokens, ancestor, variables)
             if scope_id not in around:
-                raise _invalid(f"The element {scope_id!r} is not a scope around {target.id!r}.")
+                raise _invalid(f"The element {scope_id!r} is not a scope around {target.label}.")
         return _Entry(activation, ancestor, self.find_path(ancestor.element, target.id))
 
     def _end(self, instance: ElementInstance, remaining: dict[ElementInstance, list[ElementInstance]]) -> None:
@@ -262,7 +262,7 @@ class Modifier:
 
 def _check_not_listening(instance: ElementInstance) -> None:
     if instance.listening is not None:
-        reason = f"{instance.element.id!r} waits for listeners. Try again when they have completed."
+        reason = f"{instance.element.label} waits for listeners. Try again when they have completed."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 

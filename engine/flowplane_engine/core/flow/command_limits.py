@@ -71,7 +71,7 @@ class InstanceSizes:
             self._sizes[instance.key] = sum(1 for _ in instance.walk())
         if self._sizes[instance.key] <= MAX_ACTIVE_ELEMENTS:
             return ""
-        return f"More than {MAX_ACTIVE_ELEMENTS:,} elements are active in this instance of {instance.element.id!r}."
+        return f"More than {MAX_ACTIVE_ELEMENTS:,} elements are active in this instance of {instance.element.label}."
 
 
 def has_room(instance: ElementInstance, variables: bytes) -> bool:
@@ -113,7 +113,7 @@ def check_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> N
 
 def _describe_lack_of_room(instance: ElementInstance) -> str:
     return (
-        f"The variables that {instance.element.id!r} sees would take more than {MAX_VISIBLE_BYTES // MEGABYTE} MB. "
+        f"The variables that {instance.element.label} sees would take more than {MAX_VISIBLE_BYTES // MEGABYTE} MB. "
         "Make some of them smaller."
     )
 

@@ -69,7 +69,10 @@ def find_open_flows(gateway: Element, active: Iterable[Element]) -> set[int]:
 def describe_missing_token(gateway: Element, reached: Container[int]) -> str:
     """Name a flow for which a parallel gateway waits in vain."""
     flow = next(flow for flow in list_incoming(gateway) if flow.index not in reached)
-    return f"The gateway {gateway.label} needs a token on the sequence flow {flow.id!r}, which no token can reach."
+    return (
+        f"The gateway {gateway.label} needs a token from {flow.source.label} on the sequence flow {flow.id!r}, "
+        "which no token can reach."
+    )
 
 
 def find_blocked_joins(scope: Element, active: Collection[Element]) -> dict[Element, set[int]]:

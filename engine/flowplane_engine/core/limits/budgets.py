@@ -155,10 +155,10 @@ class Budgets:
         """Stop the tree around an instance."""
         root = instance.root
         process_id = instance.element.process.id
-        place = repr(instance.element.id)
+        place = instance.element.label
         if process_id != root.element.id:
             place += f" of {process_id!r}"
-        message = f"An instance of {root.element.id!r} {excess}.\nIt was stopped near {place}. {advice} {remedy}"
+        message = f"An instance of {root.element.label} {excess}.\nIt was stopped near {place}. {advice} {remedy}"
         self.just_stopped.add(root.key)
         self._raise_incident(root, IncidentReason.LIMIT, message, Step.CONTINUE, root.key)
 

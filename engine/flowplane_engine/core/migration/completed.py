@@ -57,7 +57,7 @@ def _notice_lost_handler(mapping: ElementMapping, activity: ElementInstance) -> 
     elsewhere = mapping.find_anywhere(activity.element)
     if elsewhere is not None and elsewhere.compensation_handler is not None:
         raise refuse(
-            f"The completed activity {element_id!r} can still be compensated, but {elsewhere.id!r} is in another "
+            f"The completed activity {element_id!r} can still be compensated, but {elsewhere.label} is in another "
             "scope of the target version. If its subprocess has a new id, map the subprocess too."
         )
     message = (

@@ -100,7 +100,7 @@ def _match_events(mapping: ElementMapping, source: Element, target: Element) -> 
             unmapped.append(old)
             continue
         if (new := candidates.get(new_id)) is None:
-            raise refuse(f"The event {old_id!r} is mapped to {new_id!r}, which is not an event of {target.id!r}.")
+            raise refuse(f"The event {old_id!r} is mapped to {new_id!r}, which is not an event of {target.label}.")
         if _event_of(new).type is not _event_of(old).type:
             raise refuse(f"The event {old_id!r} is mapped to {new_id!r}, which waits for another type of event.")
         if predecessors.setdefault(new, old) is not old:

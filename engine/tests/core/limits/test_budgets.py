@@ -78,6 +78,14 @@ LOOPS = {
 }
 
 
+def test_the_incident_calls_a_process_by_its_name():
+    scenario = limited(forever(COUNT).replace(b'name="process"', b'name="Web order"'))
+    scenario.start({"i": 0})
+    run_until_idle(scenario)
+    (incident,) = scenario.incidents()
+    assert incident.message.startswith("An instance of 'Web order' has done")
+
+
 @pytest.mark.parametrize("name", LOOPS)
 def test_an_endless_loop_gets_one_incident_each_time_that_it_is_resolved(name):
     scenario = limited(*LOOPS[name])
