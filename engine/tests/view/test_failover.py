@@ -201,6 +201,7 @@ def test_damage_in_the_last_copy_is_a_stall_whose_advice_ends_it(cluster, connec
 
     node = cluster.nodes[last := wait_for_views(cluster)]
     send(client := connect(last), event("old"))
+    wait_until(lambda: client.ask("events")["items"])
     waiting = str(node.create())
     for other in cluster.nodes.values():
         other.stop()

@@ -93,6 +93,8 @@ def test_a_time_gets_the_history_and_the_events_up_to_it(tmp_path, prefix):
 def test_a_damaged_file_that_a_backup_leaves_out_is_a_stall_and_then_a_gap(tmp_path, prefix):
     with NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
         send(client, event("lost"))
+        # The node confirms an event once its log has it, which can be before the view has started.
+        wait_until(lambda: client.ask("events")["items"])
         node.stop()
         damage_unread_page(node.folder / "events/events.db")
         node.start()
