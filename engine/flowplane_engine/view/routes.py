@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.routes.table import RouteTable
+from flowplane_engine.view.actions.erasure import drafting as erasure_drafting
 from flowplane_engine.view.actions.erasure import routes as erasure
 from flowplane_engine.view.actions.manual import events as sent_events
 from flowplane_engine.view.actions.manual import starts
@@ -107,7 +108,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     connectors.route,
     erasure.route,
     erasure.rest_route,
-    erasure.cell_route,
+    erasure_drafting.cell_route,
     connectors.cell_route,
     shared_settings.route,
     batches.route,

@@ -3,9 +3,9 @@
 from contextlib import suppress
 
 
-def list_files_with_data(folder):
+def list_files_with_data(folder, word=b"canary"):
     found = []
     for file in folder.rglob("*"):
         with suppress(OSError):
-            found += [str(file.relative_to(folder))] if b"canary" in file.read_bytes() else []
+            found += [str(file.relative_to(folder))] if word in file.read_bytes() else []
     return found

@@ -13,11 +13,11 @@ from flowplane_engine.languages.bpmn.connector_expressions import SECRET_NAME
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
-from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.connectors import schemas
 from flowplane_engine.view.connectors.running_versions import RunningVersions, read_running_versions
 from flowplane_engine.view.connectors.settings import StoredSecret, Switch
+from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, writing
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class _View(ReadSide, Protocol):
 
 _Request: TypeAlias = FeatureRequest[_View]
 route = Router[_Request](Since("1.7.0", "runs no connectors"), spread=Spread.FIRST_CELL)
-cell_route = Router[_Request](Since("1.8.0"), dialect=Dialect.REST, is_internal=True, spread=Spread.OWN_CELL)
+cell_route = Router[_Request](**BETWEEN_CELLS)
 
 
 @route("GET", "connectors")

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE
-from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
-from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS
 from flowplane_engine.view.queries.request import FeatureRequest
 from flowplane_engine.view.shared_settings.content import CopyRequest, SharedSettings, SharingView, read_shared
 
@@ -21,7 +21,7 @@ class _View(SharingView, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](Since("1.8.0"), dialect=Dialect.REST, is_internal=True, spread=Spread.OWN_CELL)
+route = Router[_Request](**BETWEEN_CELLS)
 
 
 @route("POST", "/shared-settings")

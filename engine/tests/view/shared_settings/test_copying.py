@@ -7,11 +7,15 @@ import time
 import pytest
 from flowplane_engine.protocol.cells import CellMap
 from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, Response, ViewSettings
+from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond_later
 from flowplane_engine.view.feeds.journal import COPIED
+from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import connect
-from tests.core.scenario import NOON
+from tests.core.scenario import NOON, Scenario
+from tests.languages.bpmn.build import catch, message, process, start
+from tests.view.connectors.parts import webhook
 from tests.view.receiver import NETWORK
 from tests.view.scenario import open_empty_database
 
@@ -111,3 +115,15 @@ def test_an_erasure_is_only_as_far_as_in_its_slowest_cell(views):
     assert views.request("GET", path)["state"] == "erasing"
     asyncio.run(views.second.erasures.apply())
     assert views.request("GET", path)["state"] == "erased"
+
+
+def test_the_first_cell_learns_the_webhooks_of_a_version_that_only_another_cell_has(views):
+    """That happens if an instance starts while its version is being deleted."""
+    hook = webhook("paid", correlationKeyExpression="=request.body.order")
+    scenario = Scenario(process(start(), catch("wait", message("paid", "=order"), extensions=hook)))
+    scenario.start({"order": "o-1"})
+    Projection(views.second.database).store_batches([StoredBatch(NOON, scenario.log)], 1)
+    catalogue = views.first.connectors.catalogue
+
+    asyncio.run(catalogue.refresh_other_cells())
+    assert [it.element_id for it in catalogue.select(catalogue.hooks["paid"])] == ["wait"]

@@ -26,7 +26,7 @@ def test_events_sender_keys_and_drafts_are_the_same_at_every_node(first, second)
     assert first.ask("drafts/order")["name"] == "Order"
 
 
-def test_connectors_serve_a_deleted_version_that_only_another_cell_still_runs(cluster, first, second):
+def test_connectors_serve_an_earlier_version_that_only_another_cell_still_runs(cluster, first, second):
     with EchoServer() as server:
         second.store_secret("KEY", SECRET)
         hook = webhook("paid", correlationKeyExpression="=request.body.order")
@@ -34,9 +34,9 @@ def test_connectors_serve_a_deleted_version_that_only_another_cell_still_runs(cl
             catch("wait", message("paid", "=order"), extensions=hook),
             rest_task(server.url, {"headers.key": "secrets.KEY"}),
         )
-        (deployed,) = second.deploy(process(start(), *steps, service_task("ship"), process_id="paying"))
+        second.deploy(process(start(), *steps, service_task("ship"), process_id="paying"))
         key = second.start_in(2, "paying", order="o-1")
-        second.post(f"resources/{deployed['processDefinition']['processDefinitionKey']}/deletion")
+        second.deploy(process(start(), end(), process_id="paying"))
 
         cluster.kill_cell(1)
         assert second.hook("paid", json={"order": "o-1"}).status_code == 503

@@ -84,9 +84,9 @@ class Cleanings:
     async def _clean(self, cell: int, erasures: list[Erasure]) -> None:
         cleaning = Cleaning(make_id(), self._cells.own)
         if cell == FIRST_CELL:
-            # Its alerts may have quoted this cell's incidents and business keys until now.
+            # Its files may have this cell's data too: alerts quote incidents and keys, and repairs have variables.
             cleaning.incident_places = frozenset(place for it in erasures for place in it.incident_places)
-            cleaning.is_logs_only = not any(it.incident_places or it.business_key for it in erasures)
+            cleaning.is_logs_only = False
         while True:
             try:
                 content = await self._cells.call(cell, "POST /cleanings", cleaning, changes=True, may_lag=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
 from http import HTTPStatus
 from itertools import chain, islice
@@ -14,6 +13,7 @@ from msgspec.structs import replace
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.protocol.erasures import Erasure, make_digest
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.actions.erasure.search import (
     Search,
@@ -23,6 +23,7 @@ from flowplane_engine.view.actions.erasure.search import (
     list_tree,
 )
 from flowplane_engine.view.history.tables.database import key_range
+from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS, CellFunction, CellRoute
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found
 
 if TYPE_CHECKING:
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.monitors.monitors import Monitors
     from flowplane_engine.view.settings.retention import Retention
 
+_Argument = TypeVar("_Argument")
 _Answer = TypeVar("_Answer")
 _MAX_LAG_MS: Final = 2 * SECOND
 _SAMPLES: Final = 5
@@ -51,6 +53,7 @@ class _View(ReadSide, Protocol):
 
 
 ErasureRequest: TypeAlias = FeatureRequest[_View]
+cell_route = Router[ErasureRequest](**BETWEEN_CELLS)
 
 
 class ErasureQuery(msgspec.Struct):
@@ -95,8 +98,8 @@ async def draft_erasure(
     erasure = _begin(request, business_key)
     query = ErasureQuery(erasure, business_key, instances)
     # The own cell comes first, because its history goes on past `request.now` during a wait.
-    found = {cells.own: find_matches(request, query)}
-    found |= await _ask_others(request, "POST /erasure-matches", query, ErasureMatches)
+    found = {cells.own: await _find_matches.run_in(cells.own, request, query)}
+    found |= await _ask_others(request, _find_matches, query)
     attached, shared = await _find_attachments(request, list(found.values()))
     ids = {*map(str.strip, attachments), *attached}
     stored = "SELECT count(*) FROM attachments WHERE id = ?"
@@ -134,7 +137,8 @@ def _begin(request: ErasureRequest, business_key: str) -> Erasure:
     )
 
 
-def find_matches(request: ErasureRequest, query: ErasureQuery) -> ErasureMatches:
+@CellRoute(cell_route, "/erasure-matches")
+def _find_matches(request: ErasureRequest, query: ErasureQuery) -> ErasureMatches:
     """Return what this cell has. Raises `Refused`."""
     view = request.view
     database = request.database
@@ -180,26 +184,27 @@ async def _find_attachments(request: ErasureRequest, found: list[ErasureMatches]
     ids = [attachment for it in found for attachment in it.attachments]
     elsewhere: list[str] = []
     if ids:
-        answers = await _ask_others(request, "POST /shared-attachments", (instances, ids), list[str])
+        answers = await _ask_others(request, _list_shared, (instances, ids))
         elsewhere += chain(*answers.values())
     return list_attachment_ids(request.database, instances, ids, elsewhere)
 
 
-async def _ask_others(request: ErasureRequest, route: str, body: object, kind: type[_Answer]) -> dict[int, _Answer]:
-    cells = request.view.cells
+@CellRoute(cell_route, "/shared-attachments")
+def _list_shared(request: ErasureRequest, instances_and_ids: tuple[list[int], list[str]]) -> list[str]:
+    _, shared = list_attachment_ids(request.database, *instances_and_ids)
+    return shared
 
-    async def ask(cell: int) -> tuple[int, _Answer]:
-        try:
-            return cell, msgspec.json.decode(await cells.call(cell, route, body), type=kind)
-        except Refused as refusal:
-            if refusal.status < HTTPStatus.INTERNAL_SERVER_ERROR:
-                raise
-            detail = f"Cell {cell} cannot tell now what this would erase. Nothing was changed. Try again later."
-            raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT") from None
 
-    if not cells.are_several:
-        return {}
-    return dict(await asyncio.gather(*map(ask, cells.others)))
+async def _ask_others(
+    request: ErasureRequest, function: CellFunction[_Argument, _Answer], argument: _Argument
+) -> dict[int, _Answer]:
+    try:
+        return await function.run_in_each(request, dict.fromkeys(request.view.cells.others, argument))
+    except Refused as refusal:
+        if refusal.title != "UNAVAILABLE":
+            raise
+        detail = f"An erasure needs all cells. Nothing was changed. {refusal.detail}"
+        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT") from None
 
 
 def _find_root(request: ErasureRequest, key: int) -> int:

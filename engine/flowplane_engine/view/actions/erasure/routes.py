@@ -18,11 +18,9 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.actions.erasure import schemas
 from flowplane_engine.view.actions.erasure.cleanings import Cleaning, CleaningProgress
 from flowplane_engine.view.actions.erasure.drafting import (
-    ErasureMatches,
-    ErasureQuery,
     ErasureRequest,
+    cell_route,
     draft_erasure,
-    find_matches,
 )
 from flowplane_engine.view.actions.erasure.reports import (
     CellReport,
@@ -34,7 +32,6 @@ from flowplane_engine.view.actions.erasure.reports import (
     list_silent_cells,
     merge_report,
 )
-from flowplane_engine.view.actions.erasure.search import list_attachment_ids
 from flowplane_engine.view.node_client.cells import read_content
 from flowplane_engine.view.queries.request import not_found, refusing_invalid, writing
 from flowplane_engine.view.queries.searches.instances import INSTANCES
@@ -53,7 +50,6 @@ _CHANGE: Final = make_change("RetentionChange", Periods)
 
 route = Router[ErasureRequest](Since("1.7.0", "has a fixed retention, and cannot erase data"), spread=Spread.FIRST_CELL)
 rest_route = Router[ErasureRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.ERASE,), spread=Spread.BY_KEY)
-cell_route = Router[ErasureRequest](Since("1.8.0"), dialect=Dialect.REST, is_internal=True, spread=Spread.OWN_CELL)
 
 
 @route("GET", "retention")
@@ -211,18 +207,6 @@ def _delete(request: ErasureRequest) -> None:
         if not request.view.erasures.delete([request.key], request.view.settings.own_sources):
             detail = "Too many deletions wait for the logs to be cleaned. If this lasts, read the reports of erasures."
             raise Refused(f"{detail} Nothing was changed.", HTTPStatus.SERVICE_UNAVAILABLE, "RESOURCE_EXHAUSTED")
-
-
-@cell_route("POST", "/erasure-matches")
-def _find_matches(request: ErasureRequest) -> ErasureMatches:
-    return find_matches(request, msgspec.json.decode(request.body, type=ErasureQuery))
-
-
-@cell_route("POST", "/shared-attachments")
-def _list_shared_attachments(request: ErasureRequest) -> list[str]:
-    instances, ids = msgspec.json.decode(request.body, type=tuple[list[int], list[str]])
-    _, shared = list_attachment_ids(request.database, instances, ids)
-    return shared
 
 
 @cell_route("POST", "/cleanings")
