@@ -11,6 +11,7 @@ from flowplane_engine.node.audit.access_routes import AccessRoutes
 from flowplane_engine.node.audit.access_sharing import AccessSharing
 from flowplane_engine.node.audit.change_journal import ChangeJournal
 from flowplane_engine.node.backup.archiving import Archiver
+from flowplane_engine.node.backup.cell_archive import CellArchive
 from flowplane_engine.node.backup.erasures import ErasureCopy
 from flowplane_engine.node.backup.routes import BackupRoutes
 from flowplane_engine.node.backup.view_data import ViewData
@@ -128,8 +129,9 @@ def connect_parts(
     )
     view = ViewHost(node, keeper, events, has_view=settings.has_view, token_version=max(settings.token_versions))
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
-    writer = BackupWriter(node, versions, settings, view_data, erasures)
-    archiver = Archiver(node, writer, interval)
+    archive = CellArchive(node, versions, settings, view_data, erasures)
+    writer = BackupWriter(archive)
+    archiver = Archiver(archive, writer, interval)
     backups = BackupRoutes(node, writer, versions, settings)
     ask_view = None
     if settings.has_view:
@@ -168,7 +170,7 @@ def connect_parts(
     access = AccessRoutes(revocations, verifier, basic, server, journal)
     sharing = AccessSharing(node, revocations, tokens, journal, access)
     fence = Fence(node, settings)
-    writer.on_replaced = fence.ask_now
+    archive.on_replaced = fence.ask_now
     freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, freeze, access)
     management = ManagementServer([*status.routes, *backups.routes, *freeze.routes, *access.routes, *node.routes])

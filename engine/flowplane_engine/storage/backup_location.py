@@ -85,14 +85,14 @@ class Keys:
         return f"{self.prefix}/points/"
 
     @property
-    def erasures(self) -> str:
-        """The encrypted erasures, which every restore applies."""
-        return f"{self.prefix}/erasures/sealed"
-
-    @property
     def owner(self) -> str:
         """The number of the placement that may run, which the control plane writes."""
         return f"{self.prefix}/owner"
+
+    def erasures(self, cell: int) -> str:
+        """Return the key of a cell's encrypted erasures, which every restore applies."""
+        suffix = "" if cell == 1 else f"-{cell}"
+        return f"{self.prefix}/erasures/sealed{suffix}"
 
     def imported(self, prefix: str) -> str:
         """Return the prefix of a copy of another prefix's backups, for a node whose key reaches only its own."""

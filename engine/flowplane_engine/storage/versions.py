@@ -33,6 +33,8 @@ RESTORED_ERASURES: Final = "restored-erasures.json"
 RESTORED_HISTORY: Final = "history"
 # A copy of the freeze in the logs, which a node needs before it has read them.
 FREEZE_FILE: Final = "seal.json"
+# Marks restored data until all other cells have been seen with theirs.
+AWAITS_CELLS: Final = "awaits-cells"
 # What one version consists of.
 _ENTRIES: Final = (
     _ORIGIN,
@@ -48,6 +50,7 @@ _ENTRIES: Final = (
     PREPARED_FILE,
     INHERITED_FILE,
     FREEZE_FILE,
+    AWAITS_CELLS,
     RESTORED_SETTINGS,
     RESTORED_ERASURES,
     RESTORED_HISTORY,

@@ -46,7 +46,8 @@ _COPIES_IN_A_RESTORE: Final = 3
 class Archive:
     """Copies between the store and a folder. Every method raises `TransferFailed`, and the errors of `Bucket`."""
 
-    def __init__(self, bucket: Bucket, prefix: str, folder: Path, placement: int | None = None) -> None:
+    def __init__(self, bucket: Bucket, prefix: str, folder: Path, placement: int | None = None, cell: int = 1) -> None:
+        self._cell = cell
         self._placement = placement
         self._bucket = bucket
         self._keys = Keys(prefix)
@@ -68,7 +69,7 @@ class Archive:
             newest = max(candidates, key=lambda manifest: manifest.taken_at, default=None)
             if newest is None or newest.archive is None:
                 return
-            if not self._is_intact(newest.archive, reads_content=reads_content):
+            if not self._is_intact(newest, reads_content=reads_content):
                 self._note_damaged_backups(newest.archive, reads_content=reads_content)
                 return
         except TransferFailed as error:
@@ -78,12 +79,15 @@ class Archive:
             return
         newest.write(self._folder)
 
-    def _is_intact(self, chain: Chain, *, reads_content: bool) -> bool:
+    def _is_intact(self, manifest: Manifest, *, reads_content: bool) -> bool:
+        """Each cell reads only its own content, but any node can list the segments of all."""
         try:
             if reads_content:
-                self._read_chain(chain, None)
+                for chain in _list_chains(manifest.list_needed(self._cell)):
+                    self._read_chain(chain, None)
             else:
-                self._trace(chain)
+                for chain in _list_chains([manifest, *manifest.cells]):
+                    self._trace(chain)
         except TransferFailed as error:
             if error.reason is not Reason.BACKUP_DAMAGED:
                 raise
@@ -95,8 +99,9 @@ class Archive:
         numbers = []
         for number in self._list_backups():
             with suppress(TransferFailed):
-                chain = self._find_backup(number).archive
-                if chain and chain.chain == damaged.chain and not self._is_intact(chain, reads_content=reads_content):
+                backup = self._find_backup(number)
+                chain = backup.archive
+                if chain and chain.chain == damaged.chain and not self._is_intact(backup, reads_content=reads_content):
                     numbers.append(number)
         (self._folder / DAMAGED_BACKUPS).write_text(" ".join(map(str, numbers)))
 
@@ -117,7 +122,7 @@ class Archive:
         # Manifests come last, so that they refer only to what is there.
         self._check_owner()
         if writes_point:
-            self._bucket.write(self._keys.point(manifest.taken_at, chain.chain), manifest.encode())
+            self._bucket.write(self._keys.point(manifest.taken_at, chain.name), manifest.encode())
         if number is not None:
             self._bucket.write(self._keys.backup(number) + MANIFEST, manifest.encode())
         manifest.write(self._folder)
@@ -126,11 +131,11 @@ class Archive:
         """Replace the erasures. Without any backup nothing needs them, and no cleanup would delete them."""
         if self._bucket.list_folder(f"{self._keys.prefix}/"):
             self._check_owner()
-            self._bucket.upload(self._keys.erasures, self._folder / ERASURES_FILE)
+            self._bucket.upload(self._keys.erasures(self._cell), self._folder / ERASURES_FILE)
 
     def download_erasures(self) -> None:
         """Copy the erasures into the folder, if the store has any."""
-        if erasures := self._bucket.read(self._keys.erasures, _MAX_ERASURES_BYTES):
+        if erasures := self._bucket.read(self._keys.erasures(self._cell), _MAX_ERASURES_BYTES):
             (self._folder / ERASURES_FILE).write_bytes(erasures)
 
     def _check_owner(self) -> None:
@@ -175,43 +180,42 @@ class Archive:
         return bool(self._bucket.read(self._keys.backup(number) + MANIFEST, _MAX_MANIFEST_BYTES))
 
     def download(self, source: Source, spare_bytes: int) -> None:
-        """Download a manifest and the files that it describes, and verify them. The folder may have some already."""
+        """Download a manifest and the files that this cell needs, and verify them. The folder may have some already."""
         if source.time is None:
             manifest = self._find_backup(source.number)
         else:
             manifest = self._find_time(source.time)
-        if manifest.archive:
-            # The view's checkpoint is only unpacked, which takes half as many copies.
-            size = manifest.archive.size - manifest.archive.checkpoint_size // 2
-        else:
-            size = sum(file.size for file in manifest.files.values())
-        present = self._keep_start_of(manifest.archive)
-        available_bytes = shutil.disk_usage(self._folder).free
-        if present:
-            available_bytes += present.size
+        needed = manifest.list_needed(self._cell)
+        chains = _list_chains(needed)
+        # The view's checkpoint is only unpacked, which takes half as many copies.
+        size = sum(chain.size - chain.checkpoint_size // 2 for chain in chains)
+        size += sum(file.size for part in needed for file in part.files.values())
+        present = self._keep_starts_of(chains)
+        available_bytes = shutil.disk_usage(self._folder).free + sum(chain.size for chain in present.values())
         if available_bytes < _COPIES_IN_A_RESTORE * size + spare_bytes:
             raise TransferFailed(Reason.DISK_FULL)
-        if manifest.archive is None:
-            self._download_own_files(manifest, source.number)
-        else:
-            self._download_chain(manifest.archive, manifest.file_names, present)
+        for part in needed:
+            if part.archive is None:
+                self._download_own_files(part, source.number)
+            else:
+                self._download_chain(part.archive, part.file_names, present.get(part.archive.chain))
         manifest.write(self._folder)
         self.download_erasures()
         sync_tree(self._folder)
 
-    def _keep_start_of(self, chain: Chain | None) -> Chain | None:
-        """Return the chain in the folder if this one continues it. Otherwise empty the folder."""
-        if (self._folder / MANIFEST).exists():
-            present = Manifest.read(self._folder).archive
-        else:
-            present = None
-        if chain and present and chain.chain == present.chain:
+    def _keep_starts_of(self, chains: list[Chain]) -> dict[str, Chain]:
+        """Return the chains in the folder if these continue them. Otherwise empty the folder."""
+        if chains and (self._folder / MANIFEST).exists():
+            present = _list_chains(Manifest.read(self._folder).list_needed(self._cell))
             with suppress(TransferFailed):
-                if self._trace(chain)[: present.segments] == self._trace(present):
-                    return present
+                if len(present) == len(chains) and all(map(self._is_start_of, present, chains)):
+                    return {chain.chain: chain for chain in present}
         for file in self._folder.iterdir():
             file.unlink()
-        return None
+        return {}
+
+    def _is_start_of(self, start: Chain, chain: Chain) -> bool:
+        return start.chain == chain.chain and self._trace(chain)[: start.segments] == self._trace(start)
 
     def _find_backup(self, number: int) -> Manifest:
         if (manifest := self._read_manifest(self._keys.backup(number) + MANIFEST)) is None:
@@ -287,3 +291,7 @@ class Archive:
         if content is None:
             return None
         return Manifest.decode(content)
+
+
+def _list_chains(manifests: list[Manifest]) -> list[Chain]:
+    return [manifest.archive for manifest in manifests if manifest.archive]

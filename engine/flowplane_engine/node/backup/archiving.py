@@ -7,21 +7,25 @@ would later hide the right ones.
 from __future__ import annotations
 
 import asyncio
+import logging
 import math
 from collections import deque
 from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.node.backup.contents import Reason
 from flowplane_engine.node.backup.outcome import run_transfer
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogUnavailable
 from flowplane_engine.support.clock import read_wall_ms
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.backup.contents import Reason
+    from flowplane_engine.node.backup.cell_archive import CellArchive
     from flowplane_engine.node.backup.writer import BackupWriter
-    from flowplane_engine.node.partitions.node import Node
+
+logger = logging.getLogger(__name__)
 
 # In the store, only a restore point tells an idle cluster from a lost one. Each costs a subprocess.
 IDLE_INTERVALS: Final = 15
@@ -31,6 +35,7 @@ _SETTLE_SECONDS: Final = 0.5
 STOP_SECONDS: Final = 20.0
 _READY_POLL_SECONDS: Final = 0.1
 _POLL_SECONDS: Final = 0.5
+_CELLS_SECONDS: Final = 2.0
 # A restore point begins this share of the interval early, plus twice the time of the slowest recent one.
 _EARLY_SHARE: Final = 0.15
 _RECENT_POINTS: Final = 5
@@ -39,11 +44,16 @@ _DAMAGE_REPORTED_MS: Final = 24 * 3_600_000
 
 
 class Archiver:
-    """Archives the logs of all partitions while this node leads the first one."""
+    """Archives the logs of all partitions while this node leads the first one.
 
-    def __init__(self, node: Node, writer: BackupWriter, interval_seconds: int) -> None:
+    In each further cell, the leader of its lowest partition only counts, and reports when a cell is missing.
+    """
+
+    def __init__(self, archive: CellArchive, writer: BackupWriter, interval_seconds: int) -> None:
         """Hold the logs until they are archived. With an interval of 0, do nothing."""
-        self._node = node
+        self._cell = archive
+        self._node = archive.node
+        self._coordinator = writer.coordinator
         self._writer = writer
         self._interval_ms = interval_seconds * 1000
         self._failure: Reason | None = None
@@ -52,14 +62,16 @@ class Archiver:
         self._running: asyncio.Task[None] | None = None
         self._counting: asyncio.Task[None] | None = None
         self._durations_ms = deque([0.0], maxlen=_RECENT_POINTS)
-        for replica in node.replicas.values():
+        if self._coordinator:
+            self._coordinator.find_own_ends = self._find_own_ends
+        for replica in self._node.replicas.values():
             replica.snapshotting.waits_for_archive = bool(interval_seconds)
 
     def describe(self) -> dict[str, Any]:
         """Return the archive's part of the node's status."""
         unarchived = 0
         if self._interval_ms:
-            for replica in self._node.replicas.values():
+            for replica in self._cell.list_replicas():
                 unarchived += max(replica.log.last_position - replica.snapshotting.archived_position, 0)
         failure = ""
         if self._is_responsible and self._failure:
@@ -69,26 +81,31 @@ class Archiver:
             "archive_failure": failure,
             "damaged_backups": [
                 (number, found_at)
-                for number, found_at in self._writer.damaged_backups.items()
+                for number, found_at in self._cell.damaged_backups.items()
                 if read_wall_ms() - found_at < _DAMAGE_REPORTED_MS
             ],
         }
 
     async def find_archived_ends(self) -> list[int] | None:
         """Return each partition's last position if all that was acknowledged so far is archived, and else None."""
+        if self._coordinator:
+            return await self._coordinator.find_archived_ends()
+        return await self._find_own_ends()
+
+    async def _find_own_ends(self) -> list[int] | None:
         if not self._interval_ms or not self._node.is_ready:
             return None
         try:
             ends = await self._node.find_each_end()
-            changed_at = await self._writer.find_unwritten_change()
+            changed_at = await self._cell.find_unwritten_change()
         except (LogUnavailable, RequestFailed):
             return None
         # An older change of the settings or events is in another node's restore point.
         if changed_at is not None and (self._is_responsible or read_wall_ms() - changed_at < 2 * self._interval_ms):
             return None
-        archived = {replica.id: replica.snapshotting.archived_position for replica in self._node.replicas.values()}
-        if ends == archived:
-            return [ends[partition] for partition in sorted(ends)]
+        archived = self._cell.list_archived_positions()
+        if archived.items() <= ends.items():
+            return list(archived.values())
         return None
 
     def start(self) -> None:
@@ -108,10 +125,13 @@ class Archiver:
         for task in tasks:
             task.cancel()
         await asyncio.wait(tasks)
-        if self._node.is_ready and not self._node.is_held:
+        deadline = monotonic() + STOP_SECONDS
+        if self._node.is_ready and not self._node.is_held and self._cell.list_replicas():
             now = read_wall_ms()
-            self._writer.count(now)
+            self._cell.count(now)
             await run_transfer("archive", self._writer.write_point(now, is_urgent=True), STOP_SECONDS)
+            if self._coordinator:
+                await self._coordinator.parts.wait_until_closed(deadline - monotonic())
 
     @property
     def _is_responsible(self) -> bool:
@@ -124,14 +144,35 @@ class Archiver:
             # A new leader does not know how old the last restore point is, and a move's target has none.
             while not self._is_responsible:
                 await self._node.idling.pause(_POLL_SECONDS)
+            await self._wait_for_cells()
             time = read_wall_ms()
-            await self._archive(time)
-            pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))
-            while self._is_responsible:
-                left_ms = time + pause_ms - read_wall_ms()
-                if not 0 < left_ms <= pause_ms:
-                    break
-                await asyncio.sleep(left_ms / 1000)
+            partitions = self._node.growth.recorded
+            if self._node.layout.cell == FIRST_CELL:
+                await self._archive(time)
+            await self._pause_after(time, partitions)
+
+    async def _wait_for_cells(self) -> None:
+        """Wait until every cell can take part. It counts as a failure once a restore point is overdue."""
+        overdue_at = monotonic() + self._interval_ms / 1000
+        while self._coordinator and not self._coordinator.has_all_cells():
+            if monotonic() >= overdue_at and self._failure is not Reason.CELL_UNAVAILABLE:
+                self._failure = Reason.CELL_UNAVAILABLE
+                logger.error("archive_failed reason=%s", self._failure)
+            await asyncio.sleep(_POLL_SECONDS)
+        if self._node.layout.cell != FIRST_CELL:
+            self._failure = None
+
+    async def _pause_after(self, time: int, partitions: int) -> None:
+        pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))
+        while self._is_responsible:
+            left_ms = time + pause_ms - read_wall_ms()
+            if not 0 < left_ms <= pause_ms:
+                return
+            await asyncio.sleep(min(left_ms / 1000, _CELLS_SECONDS if self._coordinator else math.inf))
+            # An added cell begins a new chain, and the time until then cannot be restored.
+            has_grown = self._node.growth.recorded != partitions
+            if self._coordinator and (has_grown or not self._coordinator.has_all_cells()):
+                return
 
     async def _keep_counting(self) -> None:
         """Count the running work at each multiple of the interval, even while an upload takes several intervals."""
@@ -151,7 +192,7 @@ class Archiver:
         positions = [replica.log.last_position for replica in self._node.replicas.values()]
         if positions != self._counted_positions:
             self._counted_positions = positions
-            self._writer.count(time)
+            self._cell.count(time)
 
     async def _archive(self, time: int) -> None:
         began = monotonic()
@@ -159,7 +200,9 @@ class Archiver:
         is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
         is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
         with suppress(RequestFailed):
-            is_due = is_due or await self._writer.find_unwritten_change() is not None
+            is_due = is_due or await self._cell.find_unwritten_change() is not None
+        if self._coordinator:
+            is_due = is_due or await self._coordinator.find_archived_ends() is None
         if is_due:
             await asyncio.sleep(_SETTLE_SECONDS)
         if is_due and not self._node.is_held:

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
 # docs/admin/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
-BACKUP_FORMAT: Final = 4
+BACKUP_FORMAT: Final = 5
+# Only a backup of several cells needs more than this.
+ONE_CELL_FORMAT: Final = 4
 # Earlier releases can restore a chain without the view's data.
 _WITHOUT_VIEW: Final = 3
 ENTRIES_FILE: Final = "documents"
@@ -27,6 +29,7 @@ ERASURES_FILE: Final = "erasures"
 DAMAGED_BACKUPS: Final = "damaged-backups"
 # What a chain's first segment has in place of its predecessor's digest.
 NO_DIGEST: Final = "0" * 64
+MAX_COUNTS: Final = 1440
 
 
 class StoredFile(msgspec.Struct, frozen=True):
@@ -54,10 +57,16 @@ def name_earlier_log(partition: int) -> str:
     return f"earlier-log-{partition}"
 
 
+def name_index(partition: int) -> str:
+    """Return the name of a partition's request index (`node.backup.cells.request_index`)."""
+    return f"requests-{partition}"
+
+
 class Chain(msgspec.Struct):
     """The segments that a manifest refers to (`node.backup.segments`).
 
     Attributes:
+        chain: the folder of the segments. With several cells, it lies below the one with the chain's name.
         since: the time of the first segment, in milliseconds since 1970.
         first_ends: each log's position in the first segment.
         checksums: the checksum of each log's last record, by which a node knows that its log continues the chain.
@@ -81,6 +90,11 @@ class Chain(msgspec.Struct):
     generation: int = 0
     checkpoint_size: int = 0
     clean_at: int = 0
+
+    @property
+    def name(self) -> str:
+        """The name that all cells share."""
+        return self.chain.partition("/")[0]
 
     @property
     def lacks_checkpoint(self) -> bool:
@@ -121,6 +135,8 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         until: a restore leaves out the records after this time.
         message_partitions: 0 unless partitions were added. A partition that is younger than the chain has no snapshot.
         keeps_connector_jobs: the cluster's connectors are off by default.
+        cells: with several cells, the part of each one. `archive` then has only the request index (ADR 47).
+        first_partition: in such a part, the cell's lowest partition.
     """
 
     format: int
@@ -135,17 +151,27 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     until: int | None = None
     message_partitions: int = 0
     keeps_connector_jobs: bool = False
+    cells: list[Manifest] = []
+    first_partition: int = 1
 
     @classmethod
-    def begin(cls, chain: Chain, contents: list[PartitionContent]) -> Manifest:
+    def begin(cls, chain: Chain, contents: dict[int, PartitionContent]) -> Manifest:
         """Return a manifest for these partitions, as of the chain's beginning."""
-        first, *further = contents
+        first, *further = contents.values()
         positions = first.snapshot_position, first.position
         if chain.has_view_data:
-            needed = BACKUP_FORMAT
+            needed = ONE_CELL_FORMAT
         else:
             needed = _WITHOUT_VIEW
-        return cls(needed, __version__, chain.since, *positions, further_partitions=further, archive=chain)
+        return cls(
+            needed,
+            __version__,
+            chain.since,
+            *positions,
+            further_partitions=further,
+            archive=chain,
+            first_partition=min(contents),
+        )
 
     @classmethod
     def decode(cls, content: bytes) -> Manifest:
@@ -165,6 +191,28 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         """Return whether the backup assigns messages to the same partitions as this layout does."""
         return (self.message_partitions or len(self.partitions)) == layout.message_partitions
 
+    def fits_cells(self, layout: Layout) -> bool:
+        """Return whether this layout leaves each of the backup's partitions in its cell."""
+        if self.cells:
+            return len(self.cells[0].partitions) == layout.cell_size and len(self.cells) <= layout.cells
+        return not layout.cell_size or len(self.partitions) <= layout.cell_size
+
+    def find_part(self, cell: int) -> Manifest | None:
+        """Return the manifest of one cell's data, or None if that cell was added later."""
+        parts = dict(enumerate(self.cells or [self], 1))
+        if cell not in parts:
+            return None
+        return msgspec.structs.replace(parts[cell], until=self.until)
+
+    def list_needed(self, cell: int) -> list[Manifest]:
+        """Return the manifests whose files a node of this cell needs for a restore."""
+        part = self.find_part(cell)
+        if part is None:
+            return []
+        if self.cells:
+            return [part, self]
+        return [part]
+
     @property
     def ends(self) -> dict[int, int]:
         """Each partition's last position."""
@@ -173,11 +221,14 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     @property
     def partitions(self) -> dict[int, PartitionContent]:
         """All partitions, by their numbers."""
-        return dict(enumerate([PartitionContent(self.snapshot_position, self.position), *self.further_partitions], 1))
+        first = PartitionContent(self.snapshot_position, self.position)
+        return dict(enumerate([first, *self.further_partitions], self.first_partition))
 
     @property
     def file_names(self) -> list[str]:
         """The files that belong to the backup, besides the manifest."""
+        if self.cells:
+            return list(map(name_index, self.partitions))
         names: list[str] = []
         for partition in self.partitions:
             names.extend(file_names(partition))
@@ -209,6 +260,8 @@ class Reason(StrEnum):
     BACKUP_DAMAGED = "backup_damaged"
     NEWER_FORMAT = "newer_format"
     OTHER_PARTITIONS = "other_partitions"
+    OTHER_CELLS = "other_cells"
+    CELL_UNAVAILABLE = "cell_unavailable"
     ERASURES_LOCKED = "erasures_locked"
     REPLACED = "replaced"
     NOT_FROZEN = "not_sealed"

@@ -6,18 +6,23 @@ differ, or a deposed log server has reported an outdated end. Such a batch is le
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from flowplane_engine.core.records.events import RequestReceived, RequestsDelivered
+from flowplane_engine.node.backup.contents import file_names
+from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.records import RecordReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
+    from pathlib import Path
 
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.state.state import State
+    from flowplane_engine.node.backup.contents import Manifest
     from flowplane_engine.storage.records import StoredBatch
     from flowplane_engine.storage.replay import Replay
 
@@ -34,8 +39,28 @@ def find_position(batches: Iterable[tuple[int, StoredBatch]], time: int) -> int:
     return max((position for position, batch in batches if batch.time <= time), default=0)
 
 
+def select_batches(folder: Path, manifest: Manifest, partition: int, limit: int) -> Iterator[tuple[int, StoredBatch]]:
+    """Return the batches that follow a partition's snapshot, up to a position and to any time in the manifest."""
+    content = manifest.partitions[partition]
+
+    def read() -> Iterator[tuple[int, StoredBatch]]:
+        records = frames.read_file(folder / file_names(partition)[1], content.snapshot_position, content.position)
+        return read_batches(records, content.snapshot_position)
+
+    if not content.position:
+        return iter(())
+    if manifest.until is not None and manifest.archive is not None:
+        # The first segment counts whatever its times, because the other partitions' snapshots may depend on it.
+        first_ends = dict(enumerate(manifest.archive.first_ends, manifest.first_partition))
+        limit = min(limit, max(find_position(read(), manifest.until), first_ends.get(partition, 0)))
+    return takewhile(lambda found: found[0] <= limit, read())
+
+
 def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterator[tuple[int, StoredBatch]]]) -> None:
-    """Apply the batches that follow each partition's snapshot, as far as their causes are among them."""
+    """Apply the batches that follow each partition's snapshot, as far as their causes are among them.
+
+    With several cells, the batches must end where `node.backup.cells.request_index` has found the cut.
+    """
     states = {partition: replay.engine.state for partition, replay in replays.items()}
     upcoming = {partition: next(batches[partition], None) for partition in replays}
     has_advanced = True
@@ -57,10 +82,11 @@ def _has_causes(batch: StoredBatch, partition: int, states: Mapping[int, State])
     events: list[Event] = batch.events
     for event in events:
         match event:
-            case RequestReceived():
+            case RequestReceived() if event.sender in states:
                 outbox = states[event.sender].outboxes.get(partition)
                 if outbox is None or event.number > outbox.sent:
                     return False
-            case RequestsDelivered() if event.number > states[event.receiver].received.get(partition, 0):
-                return False
+            case RequestsDelivered() if event.receiver in states:
+                if event.number > states[event.receiver].received.get(partition, 0):
+                    return False
     return True

@@ -1,4 +1,4 @@
-"""Keeps the cluster's erasures in the store beside its backups, because a backup lacks later erasures."""
+"""Keeps a cell's erasures in the store beside the backups, because a backup lacks later erasures."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ class ErasureCopy:
         try:
             encrypted = Cipher(settings.sealing_keys).encrypt(ERASURES_FILE, msgspec.json.encode(erasures))
             (folder / ERASURES_FILE).write_bytes(encrypted)
-            await Transfer(StoreErasures(), settings.store, str(folder), settings.placement).run()
+            await Transfer(StoreErasures(), settings.store, str(folder), settings.layout.cell, settings.placement).run()
         finally:
             shutil.rmtree(folder, ignore_errors=True)
         self._uploaded = changed_at
@@ -118,12 +118,12 @@ def _read(file: Path) -> list[Erasure]:
 
 
 async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> bytes | None:
-    """Return this cluster's erasures from the store, if there are any. Raises `TransferFailed` or `OSError`."""
+    """Return this cell's erasures from the store, if there are any. Raises `TransferFailed` or `OSError`."""
     if settings.store is None:
         return None
     folder = versions.make_scratch_folder()
     try:
-        await Transfer(DownloadErasures(), settings.store, str(folder)).run()
+        await Transfer(DownloadErasures(), settings.store, str(folder), settings.layout.cell).run()
         return decrypt_erasures(folder, settings, settings.store.prefix)
     finally:
         shutil.rmtree(folder, ignore_errors=True)

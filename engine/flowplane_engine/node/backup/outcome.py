@@ -23,18 +23,20 @@ async def run_transfer(kind: str, work: Awaitable[None], seconds: float = TIMEOU
     try:
         async with asyncio.timeout(seconds):
             await work
-    except TransferFailed as error:
-        reason = error.reason
-    except TimeoutError:
-        reason = Reason.TIMED_OUT
     except Exception as error:  # noqa: BLE001 - report any failure and keep the node running
-        logger.error("%s_broke_off reason=%s", kind, describe_failure(error))
-        is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-        if is_full:
-            reason = Reason.DISK_FULL
-        else:
-            reason = Reason.NODE_FAILED
-    else:
-        return None
-    logger.error("%s_failed reason=%s", kind, reason)
-    return reason
+        reason = explain_failure(kind, error)
+        logger.error("%s_failed reason=%s", kind, reason)
+        return reason
+    return None
+
+
+def explain_failure(kind: str, error: Exception) -> Reason:
+    """Return the reason to report for an error, and log one that was not expected."""
+    if isinstance(error, TransferFailed):
+        return error.reason
+    if isinstance(error, TimeoutError):
+        return Reason.TIMED_OUT
+    logger.error("%s_broke_off reason=%s", kind, describe_failure(error))
+    if isinstance(error, OSError) and error.errno == errno.ENOSPC:
+        return Reason.DISK_FULL
+    return Reason.NODE_FAILED

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import shutil
-from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
@@ -13,7 +12,7 @@ from flowplane_engine.core.commands.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
-from flowplane_engine.node.backup.cut import find_position, read_batches, replay_together
+from flowplane_engine.node.backup.cut import replay_together, select_batches
 from flowplane_engine.node.backup.entries import read_entries
 from flowplane_engine.node.backup.erasures import decrypt_erasures, fetch_own_erasures
 from flowplane_engine.node.backup.transfer import Download, Transfer
@@ -24,7 +23,6 @@ from flowplane_engine.protocol.history import REPLAY_PLAN, PartitionPlan, Replay
 from flowplane_engine.protocol.messages import FOLDER, has_settings
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.folder import DataFolder
-from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.paging import Paging
@@ -34,6 +32,7 @@ from flowplane_engine.storage.salvage import count_keys_since
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
 from flowplane_engine.storage.versions import (
+    AWAITS_CELLS,
     FREEZE_FILE,
     RESTORED_ERASURES,
     RESTORED_HISTORY,
@@ -45,11 +44,10 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_durably, write_privately
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
     from pathlib import Path
 
     from flowplane_engine.node.settings import Settings
-    from flowplane_engine.storage.records import StoredBatch
     from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
@@ -69,6 +67,10 @@ _FAILURES: Final = {
         Problem.BACKUP_UNUSABLE,
         "it began with another number of partitions (--message-partitions)",
     ),
+    Reason.OTHER_CELLS: (
+        Problem.BACKUP_UNUSABLE,
+        "it has more cells, or other partitions in its cells (--cells, --partitions)",
+    ),
     Reason.ERASURES_LOCKED: (
         Problem.BACKUP_UNUSABLE,
         "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
@@ -80,6 +82,8 @@ _FAILURES: Final = {
 
 
 class _Backup(NamedTuple):
+    """This cell's part of a backup. It has no replays if the cell was added later."""
+
     manifest: Manifest
     replays: dict[int, Replay]
     pagings: dict[int, Paging]
@@ -154,10 +158,16 @@ async def fetch(
 async def _download(download: Download, settings: Settings, folder: Path) -> None:
     if settings.store is None:
         raise TransferFailed(Reason.NO_STORE)
-    await Transfer(download, settings.store, str(folder)).run()
-    if not Manifest.read(folder).fits(settings.layout):
-        raise TransferFailed(Reason.OTHER_PARTITIONS)
+    await Transfer(download, settings.store, str(folder), settings.layout.cell).run()
+    _check_shape(Manifest.read(folder), settings)
     decrypt_erasures(folder, settings, download.source.prefix)
+
+
+def _check_shape(manifest: Manifest, settings: Settings) -> None:
+    if not manifest.fits_cells(settings.layout):
+        raise TransferFailed(Reason.OTHER_CELLS)
+    if not manifest.fits(settings.layout):
+        raise TransferFailed(Reason.OTHER_PARTITIONS)
 
 
 async def restore(
@@ -187,7 +197,7 @@ async def restore(
         partition: SavedState(max(replay.position, lowest), replay.engine) for partition, replay in replays.items()
     }
     folder.check_format()
-    folder.record_partitions(len(states))
+    folder.record_partitions(max((state.engine.state.partitions for state in states.values()), default=0))
     folder.open()
     if backup is not None:
         write_inherited(
@@ -201,10 +211,8 @@ async def restore(
             write_privately(
                 folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.entries, is_copy, is_move))
             )
-        if is_move:
-            write_privately(
-                folder.path / FREEZE_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.freeze)
-            )
+        if is_move and replays:
+            write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[min(replays)].engine.state.freeze))
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
@@ -223,6 +231,8 @@ async def restore(
     if backup is not None:
         for partition, paging in backup.pagings.items():
             paging.close_at(folder.snapshots_of(partition).positions[0], 0)
+    if layout.cell_size and not versions.is_empty:
+        write_durably(folder.path / AWAITS_CELLS, b"")
     requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
@@ -270,7 +280,8 @@ async def _load(
         await fetch(versions, settings, requested, on_prefetched)
         erasures = decrypt_erasures(versions.fetched, settings, Source.parse(requested.backup).prefix)
         backup = _read(versions.fetched, settings, target)._replace(erasures=erasures)
-        if settings.prefetch is not None and backup.is_frozen_for(requested.timeline) != bool(on_prefetched):
+        is_frozen = backup.is_frozen_for(requested.timeline)
+        if settings.prefetch is not None and backup.replays and is_frozen != bool(on_prefetched):
             if on_prefetched:
                 raise TransferFailed(Reason.NOT_FROZEN)
             raise TransferFailed(Reason.FOLDER_NOT_EMPTY)
@@ -301,7 +312,13 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
     pagings = {}
     batches = {}
     try:
-        manifest = Manifest.read(folder)
+        whole = Manifest.read(folder)
+        _check_shape(whole, settings)
+        manifest = whole.find_part(settings.layout.cell)
+        if manifest is None:
+            # The cell starts empty, and the first partition adds it again.
+            return _Backup(msgspec.structs.replace(whole, archive=None), {}, {}, [])
+        limits = _find_limits(folder, whole)
         layout = target.layout.with_at_least(len(manifest.partitions))
         for partition, content in manifest.partitions.items():
             is_added = partition > layout.message_partitions and not content.snapshot_position
@@ -311,10 +328,27 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
                 snapshot = read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
             pagings[partition] = Paging(target.snapshots_of(partition), partition, layout, settings.memory_limit_bytes)
             replays[partition] = pagings[partition].start_from(snapshot)
-            batches[partition] = _select_batches(folder, manifest, partition)
+            batches[partition] = select_batches(folder, manifest, partition, limits[partition])
         replay_together(replays, batches)
     except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
+    if not whole.cells:
+        _settle_growth(replays, pagings)
+    return _Backup(manifest, replays, pagings, read_entries(folder, manifest.until, Cipher(settings.sealing_keys)))
+
+
+def _find_limits(folder: Path, whole: Manifest) -> dict[int, int]:
+    """Return how far each log may be replayed, as far as other cells are concerned."""
+    if not whole.cells:
+        return whole.ends
+    # Import lazily to save memory in clusters of one cell.
+    from flowplane_engine.node.backup.cells.request_index import find_cut  # noqa: PLC0415
+
+    return find_cut(folder, whole)
+
+
+def _settle_growth(replays: dict[int, Replay], pagings: dict[int, Paging]) -> None:
+    """Only the chain of a single cell continues while partitions are added."""
     first = replays[FIRST_PARTITION].engine.state
     # Nodes ran these partitions already, but the cluster had not added them yet.
     for partition in list(replays)[first.partitions :]:
@@ -323,22 +357,3 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
     newest = replays[first.partitions].engine.state
     if newest.partitions < newest.partition:
         newest.last_key = make_addition(first, newest.partition).last_key
-    return _Backup(manifest, replays, pagings, read_entries(folder, manifest.until, Cipher(settings.sealing_keys)))
-
-
-def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterator[tuple[int, StoredBatch]]:
-    """Return the batches that follow a partition's snapshot, up to the manifest's time if it has one."""
-    content = manifest.partitions[partition]
-
-    def read() -> Iterator[tuple[int, StoredBatch]]:
-        records = frames.read_file(folder / file_names(partition)[1], content.snapshot_position, content.position)
-        return read_batches(records, content.snapshot_position)
-
-    if not content.position:
-        return iter(())
-    if manifest.until is None or manifest.archive is None:
-        return read()
-    # The first segment counts whatever its times, because the other partitions' snapshots may depend on it.
-    first_ends = dict(enumerate(manifest.archive.first_ends, 1))
-    end = max(find_position(read(), manifest.until), first_ends.get(partition, 0))
-    return takewhile(lambda found: found[0] <= end, read())

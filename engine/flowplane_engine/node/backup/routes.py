@@ -118,8 +118,8 @@ class BackupRoutes:
         return self._fetch.describe(requested)
 
     async def _delete_previous(self, _: Query) -> HttpResponse:
-        # The current data is not known to be usable until the node serves.
-        if self._node.state != "serving":
+        # The current data is not known to be usable until the node serves. Cells can only roll back together.
+        if self._node.state != "serving" or self._node.cells.list_unreachable():
             return NOT_READY
         self._fetch.cancel()
         self._versions.delete_previous()

@@ -41,7 +41,7 @@ def _run(transfer: Transfer) -> None:
             prefix = imported
         else:
             prefix = task.source.prefix
-    archive = Archive(bucket, prefix, Path(transfer.folder), transfer.placement)
+    archive = Archive(bucket, prefix, Path(transfer.folder), transfer.placement, transfer.cell)
     match task:
         case FindNewest():
             archive.find_newest(reads_content=task.reads_content)

@@ -22,7 +22,7 @@ _IMPORT_ROOT: Final = Path(__file__).parents[3]
 
 
 class FindNewest(msgspec.Struct, frozen=True, tag="FindNewest"):
-    """Fetch the newest manifest, if its chain is whole. `reads_content` also verifies the segments' checksums."""
+    """Fetch the newest manifest, if its chain is whole. `reads_content` also verifies what this cell needs of it."""
 
     reads_content: bool
 
@@ -59,6 +59,7 @@ class Transfer(msgspec.Struct, frozen=True):
     task: FindNewest | Append | Download | StoreErasures | DownloadErasures
     store: StoreSettings
     folder: str
+    cell: int
     placement: int | None = None
 
     async def run(self) -> None:

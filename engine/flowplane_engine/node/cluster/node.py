@@ -237,8 +237,7 @@ class ClusterNode(Node):
         Ends from different moments could hold a client's later command without its earlier one. The pause only makes
         two equal rounds likely.
         """
-        self._pauses_appends = len(self.replicas) > 1
-        self._has_news.set()
+        self.pause_appends(is_paused=len(self.replicas) > 1)
         try:
             async with asyncio.timeout(_MAX_PAUSE_SECONDS):
                 previous = None
@@ -250,8 +249,12 @@ class ClusterNode(Node):
         except TimeoutError:
             raise LogUnavailable("the logs have not stood still") from None
         finally:
-            self._pauses_appends = False
-            self._has_news.set()
+            self.pause_appends(is_paused=False)
+
+    def pause_appends(self, *, is_paused: bool) -> None:
+        """See `Node`. The leaders learn of it from the next heartbeat."""
+        self._pauses_appends = is_paused
+        self._has_news.set()
 
     async def find_each_end(self) -> dict[int, int]:
         """See `Node`."""

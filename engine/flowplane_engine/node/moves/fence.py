@@ -19,9 +19,11 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
+_FACT: Final = "replaced-by"
+
 POLL_SECONDS: Final = 10.0
 # A lost region's store may answer its engines although the control plane cannot write to it. So the URL is asked even
-# then, but less often and by one node, because all clusters share it.
+# then, but less often and by one node of each cell, because all clusters share it.
 _POLLS_PER_URL: Final = 6
 # A start waits this long for a first answer, and then this long for the other one.
 _START_SECONDS: Final = 3.0
@@ -40,6 +42,8 @@ class Fence:
         self._had_answer = True
         self._url_due_at = -math.inf
         node.hear_of_owner = self._follow
+        node.cells.share(_FACT, lambda: b"%d" % node.replaced_by)
+        node.cells.listeners.append(self._follow_other_cells)
 
     async def start(self) -> None:
         """Ask once, before the node serves. Raises `CannotRun`."""
@@ -94,10 +98,15 @@ class Fence:
         self._had_answer = owner is not None
         self._follow(owner or 0)
 
+    def _follow_other_cells(self) -> None:
+        for report in self._node.cells.reports.values():
+            self._follow(int(report.facts.get(_FACT, 0)))
+
     def _follow(self, owner: int) -> None:
         node = self._node
         placement = self._settings.placement
         if placement is not None and owner > max(placement, node.replaced_by):
             node.halt(owner)
             mark_replaced(self._settings.data, owner)
+            node.cells.announce()
             self._is_replaced.set()

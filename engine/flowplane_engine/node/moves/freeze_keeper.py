@@ -11,7 +11,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT
 from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response, read_number
+from flowplane_engine.node.moves.cell_freezes import CellFreezes
+from flowplane_engine.storage.versions import AWAITS_CELLS
 from flowplane_engine.support.exit_codes import CannotRun
+from flowplane_engine.support.files import sync
 
 if TYPE_CHECKING:
     from flowplane_engine.node.management_server import Query, Routes
@@ -30,7 +33,11 @@ _LIFTED: Final = json_response({"error": "seal_lifted"}, HTTPStatus.CONFLICT)
 
 
 class FreezeKeeper:
-    """Closes the clients' port while the cluster is frozen, and opens it otherwise."""
+    """Closes the clients' port while the cluster is frozen, and opens it otherwise.
+
+    After a restore of several cells, the port also stays closed until all of them run. If one cannot start, all go back
+    to their previous data, which would lack what the others had acknowledged meanwhile.
+    """
 
     def __init__(self, node: Node, port: ClientPort, views: ViewKeeper, settings: Settings) -> None:
         self._node = node
@@ -44,6 +51,8 @@ class FreezeKeeper:
         # This is true from a freeze until the node listens again, but not during a restart long after a move.
         self._is_pausing = bool(self._freeze.current.sealed_for)
         self._freeze.listeners.append(self._has_news.set)
+        self._cells = CellFreezes(node, self._is_cell_quiet)
+        self._awaits_cells = (settings.data / AWAITS_CELLS).exists()
 
     @property
     def routes(self) -> Routes:
@@ -55,24 +64,28 @@ class FreezeKeeper:
 
     def describe(self) -> dict[str, Any]:
         """Return the freeze's part of the node's status."""
-        freeze = self._freeze
         number = self._freeze.current.sealed_for
-        is_quiet = (
-            bool(number) and self._node.is_ready and all(member.quiet_for == number for member in self._node.members)
-        )
-        needs_view = self._settings.has_view and not freeze.has_just_arrived
-        is_frozen = is_quiet and (not needs_view or self._views.look_around().is_quiet_for(number))
+        is_frozen = self._is_cell_quiet() and self._cells.are_others_quiet(number)
         if self._is_pausing or self._was_port_taken:
-            number = freeze.current.number
+            number = self._freeze.current.number
         return {"sealed_for": number, "is_sealed": is_frozen}
+
+    def _is_cell_quiet(self) -> bool:
+        number = self._freeze.current.sealed_for
+        if not number or not self._node.is_ready or any(member.quiet_for != number for member in self._node.members):
+            return False
+        needs_view = self._settings.has_view and not self._freeze.has_just_arrived
+        return not needs_view or self._views.look_around().is_quiet_for(number)
 
     async def start(self) -> None:
         """Listen before the logs are read, unless they may have a freeze. Raises `CannotRun`."""
         settings = self._settings
         freeze = self._freeze.current
         may_be_frozen = freeze.sealed_for or (settings.layout.is_cluster and settings.may_move)
+        if self._awaits_cells:
+            logger.info("waiting_for_restored_cells")
         # Connections to a shared port must go to the nodes that can answer them.
-        if not may_be_frozen and not settings.shares_port:
+        elif not may_be_frozen and not settings.shares_port:
             await self._listen()
 
     async def run(self) -> None:
@@ -83,19 +96,30 @@ class FreezeKeeper:
             self._has_news.clear()
             self._is_pausing |= bool(freeze.current.sealed_for)
             freeze.tell_partitions()
+            self._cells.announce_change()
+            self._look_for_restored_cells()
             if freeze.current.sealed_for and port.is_open:
                 # Until every partition has logged the freeze, jobs may be on their way to workers.
                 await self._wait_until_logged(0)
                 await port.close()
-            elif not freeze.sealed_for and not port.is_open and self._node.is_ready:
+            elif not freeze.sealed_for and not port.is_open and self._node.is_ready and not self._awaits_cells:
                 await self._listen()
             if port.is_open and not freeze.sealed_for:
                 self._is_pausing = False
             is_done = not freeze.count_unlogged() and port.is_open != bool(freeze.current.sealed_for)
             freeze.quiet_for = freeze.current.sealed_for if is_done else 0
+            self._cells.announce_change()
+            # Nothing tells this loop when the cell's other nodes and its view have become quiet.
+            has_more_to_tell = self._node.layout.cell_size and freeze.quiet_for and not self._is_cell_quiet()
             with suppress(TimeoutError):
-                async with asyncio.timeout(None if is_done else _POLL_SECONDS):
+                async with asyncio.timeout(None if is_done and not has_more_to_tell else _POLL_SECONDS):
                     await self._has_news.wait()
+
+    def _look_for_restored_cells(self) -> None:
+        if self._awaits_cells and not self._node.cells.list_unreachable():
+            (self._settings.data / AWAITS_CELLS).unlink(missing_ok=True)
+            sync(self._settings.data)
+            self._awaits_cells = False
 
     async def _listen(self) -> None:
         try:

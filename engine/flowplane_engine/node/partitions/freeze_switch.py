@@ -1,6 +1,6 @@
 """Tracks whether the cluster is frozen for a move (ADR 30).
 
-The node learns of the newest freeze from a request, a heartbeat, a log or its own file.
+The node learns of the newest freeze from a request, a heartbeat, another cell, a log or its own file.
 """
 
 from __future__ import annotations
@@ -73,11 +73,19 @@ class FreezeSwitch:
 
     def request(self, number: int, *, is_lifted: bool = False) -> None:
         """Freeze the cluster or lift the freeze, unless a later request has already taken effect."""
+        self.follow(Freeze(number, is_lifted, self._own_timeline, self._name_folder()))
+
+    def follow_other_cell(self, freeze: Freeze) -> None:
+        """Like `follow`, but each cell's exports keep their own name for the data."""
+        name = self.current.folder if self.current.number else self._name_folder()
+        self.follow(msgspec.structs.replace(freeze, folder=name))
+
+    def _name_folder(self) -> str:
         path = self._folder.path
         name = Generation.read(path).folder
         if not name and not self._folder.layout.is_cluster:
             name = str(path.resolve())
-        self.follow(Freeze(number, is_lifted, self._own_timeline, name))
+        return name
 
     def follow(self, freeze: Freeze) -> None:
         """Merge a freeze into `current`. If that changes it, store it and pass it on."""

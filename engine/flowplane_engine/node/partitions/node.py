@@ -298,6 +298,14 @@ class Node(ABC):
         """
         return await self.find_each_end()
 
+    def pause_appends(self, *, is_paused: bool) -> None:
+        """Ask this cell's leaders to wait with their appends, or let them go on."""
+        for replica in self.replicas.values():
+            if is_paused:
+                replica.log.may_append.clear()
+            else:
+                replica.log.may_append.set()
+
     async def find_each_end(self) -> dict[int, int]:
         """Return positions that cover everything acknowledged before this call. Raises `LogUnavailable`."""
         return {partition: replica.log.last_position for partition, replica in self.replicas.items()}

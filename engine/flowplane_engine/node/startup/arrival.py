@@ -28,12 +28,13 @@ logger = logging.getLogger(__name__)
 @contextmanager
 def arriving(settings: Settings) -> Iterator[Callable[[], None]]:
     """Serve the management interface, and yield a function that reports the end of the prefetch. Raises `CannotRun`."""
+    node_id = settings.layout.first_node + settings.layout.node_id
     status = {
         "version": __version__,
         "state": "starting",
         "reason": "",
-        "node_id": settings.layout.node_id,
-        "nodes": [settings.layout.node_id],
+        "node_id": node_id,
+        "nodes": [node_id],
         "partitions": [],
         "healthy_partitions": 0,
         "keeps_previous": False,

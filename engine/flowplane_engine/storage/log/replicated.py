@@ -40,7 +40,6 @@ class ReplicatedLog(Log):
         end: the last position that the servers have reported; None if they have no such log, or were not asked yet.
         current_servers: the names of the servers whose replicas were up to date then.
         missing_servers: those that were silent or far behind. Under load a server is often in neither set.
-        may_append: cleared while a backup looks for the ends of all logs.
         is_appending: other nodes may see the next record before this one learns that it was written.
         on_use: called before each append, and when a read has to wait for a record.
     """
@@ -53,7 +52,6 @@ class ReplicatedLog(Log):
         self.missing_servers: set[str] = set()
         self.is_appending = False
         self.on_use: Callable[[], None] = lambda: None
-        self.may_append = asyncio.Event()
         self._last_record = last_record
         self._replicas = replicas
         self._read_bytes = _READ_BYTES
@@ -111,6 +109,7 @@ class ReplicatedLog(Log):
     async def append(self, record: bytes) -> None:
         """See `Log`."""
         self.on_use()
+        # A record that waits for the end of a pause is not on its way yet.
         await self.may_append.wait()
         self.is_appending = True
         try:

@@ -69,6 +69,7 @@ class Log:
         last_position: of the newest record that this node has; 0 when there was never one.
         last_checksum: of that record; 0 when it is not known.
         size: the bytes of all records.
+        may_append: cleared while a backup looks for the ends of all logs.
     """
 
     def __init__(self, connection: Connection, partition: int, last_position: int) -> None:
@@ -78,6 +79,8 @@ class Log:
         self.last_position = last_position
         self.last_checksum = 0
         self.size = 0
+        self.may_append = asyncio.Event()
+        self.may_append.set()
         self._connection = connection
         self._read_bytes = READ_BYTES
         self._name = stream_name(partition)
@@ -109,6 +112,7 @@ class Log:
             LogDamaged: the server had to be started again, and has lost records.
             LogUnavailable: the outcome is not known.
         """
+        await self.may_append.wait()
         started_at, reason = time.monotonic(), ""
         while True:
             try:

@@ -186,7 +186,7 @@ def test_a_backup_that_cannot_be_used_is_refused_and_changes_nothing(node, prefi
     manifest["archive"]["size"] = 10**18
     prefix.write_manifest(1, manifest)
     assert prefix.fetch(node, 1) == "disk_full"
-    prefix.write_manifest(1, {"format": 5})
+    prefix.write_manifest(1, {"format": 6})
     assert prefix.fetch(node, 1) == "newer_format"
 
     assert not node.status()["keeps_previous"]

@@ -3,7 +3,7 @@
 import tarfile
 
 import pytest
-from flowplane_engine.node.backup.contents import BACKUP_FORMAT
+from flowplane_engine.node.backup.contents import BACKUP_FORMAT, ONE_CELL_FORMAT
 from tests.formats.recorded import assert_orders_finish, program_soon_after
 from tests.formats.recorded_backups import FIRST_RELEASES, archive_of, layout_of
 from tests.node.backup.store import back_up
@@ -14,7 +14,7 @@ from tests.view.settings import read_files, read_settings
 
 
 @pytest.mark.parametrize(
-    "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, BACKUP_FORMAT)), BACKUP_FORMAT]
+    "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, ONE_CELL_FORMAT)), ONE_CELL_FORMAT]
 )
 def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
     with tarfile.open(archive_of(version)) as archive:
