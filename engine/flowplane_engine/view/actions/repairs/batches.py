@@ -35,6 +35,7 @@ from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.searches.decisions import DECISION_INSTANCES
 from flowplane_engine.view.queries.searches.instances import INSTANCES
 from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
+from flowplane_engine.view.queries.searches.resource import Searchable
 
 _RUNS: Final = "i.state = 'active'"
 _HAS_INCIDENT: Final = "i.key IN (SELECT instance FROM incidents WHERE ended_at IS NULL)"
@@ -45,7 +46,7 @@ _DEPLOYED: Final = """
 SELECT 1 FROM definitions LEFT JOIN definition_details USING (key) WHERE key = :key AND deleted_at IS NULL
 UNION ALL SELECT 1 FROM decision_files WHERE key = :key"""
 # What each kind of batch operation searches, and which of those it applies to.
-_TARGETS: Final = {
+_TARGETS: Final[dict[type, tuple[Searchable, str]]] = {
     Cancel: (INSTANCES, f"{_RUNS} AND i.caller IS NULL"),
     Retry: (INSTANCES, _SHOWS_INCIDENT),
     Migrate: (INSTANCES, _RUNS),

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from flowplane_engine.protocol.manual_actions import SAMPLE_MESSAGE
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.request import ViewRequest
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
 
 
 class _Order(NamedTuple):
@@ -59,7 +62,8 @@ class _OrderState(NamedTuple):
 
 async def place_orders(request: ViewRequest, definition: int) -> None:
     """Bring each order to its outcome. Raises `Refused`."""
-    for step in (partial(_start, definition), _pay, _ship, _misspell):
+    story: list[Callable[..., Awaitable[None]]] = [partial(_start, definition), _pay, _ship, _misspell]
+    for step in story:
         parts = await _read_states.run_in_all(request, definition)
         steps = []
         for order, *states in zip(_ORDERS, *parts.values(), strict=True):
