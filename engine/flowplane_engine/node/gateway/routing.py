@@ -124,4 +124,6 @@ class Router:
         # Any partition can say that it does not know a key.
         if FIRST_PARTITION <= partition <= self._node.layout.partitions:
             return partition
-        return self._node.first_replica.id
+        own = self._node.first_replica
+        # A cell that is being added has neither the decisions nor the cluster variables that an evaluation reads.
+        return own.id if own.id <= self._node.growth.count_open() else FIRST_PARTITION

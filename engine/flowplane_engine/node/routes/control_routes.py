@@ -151,15 +151,13 @@ async def get_capacity(request: GatewayRequest) -> schemas.NodeCapacity:
     }
 
 
-@route("GET", "limits")
+@route("GET", "limits", spread=Spread.FIRST_CELL)
 async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     """Read the engine's limits, and what uses its memory and disk."""
     node = request.node
     resources = request.resources
     if not node.is_ready:
         raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
-    if node.layout.cell not in node.list_cells():
-        raise Refused("This node's cell is being added. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
     others = await asyncio.gather(*(ask_cell(node, it, USE_TOPIC, None, ResourceUse) for it in list_other_cells(node)))
     limits = _describe_limits(node, msgspec.structs.asdict(node.first_replica.state.controls))
     return {**limits, "shortages": resources.name_all_shortages(), "use": resources.measure(others=others)}

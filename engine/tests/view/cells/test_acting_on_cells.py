@@ -6,6 +6,7 @@ import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from tests.core.partitions import key_at
 from tests.languages.bpmn.build import catch, end, message, process, receive_task, service_task, signal, start
+from tests.languages.dmn.build import DISCOUNT
 from tests.node.camunda7.client import RECEIVE, Api, external, model, new_name, step, values
 from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
@@ -227,3 +228,26 @@ def test_without_a_cell_nothing_is_half_answered_and_its_share_of_a_repair_goes_
     cluster.start(0, 1)
     with ViewClient(cluster.nodes[0].port) as first:
         assert finish(first, repair) == len(keys)
+
+
+def test_a_node_of_a_cell_that_is_not_added_yet_answers_like_the_others(tmp_path, name):
+    with Cells(tmp_path, "--view", "yes", cells=1) as cluster:
+        # Nothing is added while the third cell is missing.
+        cluster.set_cells(3)
+        cluster.nodes[0].stop()
+        cluster.start(0, 1)
+        port = cluster.nodes[1].port
+        with ViewClient(port, retries=True) as client, Api(port, retries=True) as api:
+            (definition,) = api.deploy(model(name, external(name)))["deployedProcessDefinitions"].values()
+            assert definition["versionTag"] == "v1"
+            key = api.start(name)
+            assert api.ids("process-instance") == {it["processInstanceId"] for it in api.fetch(name)} == {key}
+            api.deploy(DISCOUNT, "discount.dmn")
+            (rule,) = api.post("decision-definition/key/discount/evaluate", variables=values(total=100))
+            assert rule["percent"]["value"] == 10
+            send(client, "POST", "cluster-variables", name="rate", value="3")
+            assert client.post("expression/evaluation", expression="=camunda.vars.env.rate")["result"] == 3
+            send(client, "PATCH", "limits", instance_megabytes=7)
+            assert send(client, "GET", "limits")["instance_megabytes"] == 7
+            assert send(client, "POST", f"processes/{name}/cancellation")["count"] == 1
+        assert cluster.nodes[0].status()["open_partitions"] == 1
