@@ -7,20 +7,25 @@ from flowplane_engine.node.backup.contents import BACKUP_FORMAT, ONE_CELL_FORMAT
 from tests.formats.recorded import assert_orders_finish, program_soon_after
 from tests.formats.recorded_backups import FIRST_RELEASES, archive_of, layout_of
 from tests.node.backup.store import back_up
+from tests.node.cells.cells import Cells
 from tests.node.cluster.client import Client
 from tests.node.process import ROOT, NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import read_files, read_settings
 
 
-@pytest.mark.parametrize(
-    "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, ONE_CELL_FORMAT)), ONE_CELL_FORMAT]
-)
-def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
+def upload_recording(version, prefix):
     with tarfile.open(archive_of(version)) as archive:
         for member in archive:
             prefix.write(member.name, archive.extractfile(member).read())
     assert prefix.manifest(2)["format"] == version
+
+
+@pytest.mark.parametrize(
+    "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, ONE_CELL_FORMAT)), ONE_CELL_FORMAT]
+)
+def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
+    upload_recording(version, prefix)
     view = "yes" if version >= 4 else "no"
     options = *prefix.restoring(2), *layout_of(version), "--view", view
 
@@ -33,6 +38,17 @@ def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version,
         assert_orders_finish(Client({0: node}))
 
         assert back_up(node, 3) == "done"
+
+
+@pytest.mark.product
+def test_a_backup_of_several_cells_is_restored_and_followed_by_a_new_one(prefix, tmp_path):
+    upload_recording(BACKUP_FORMAT, prefix)
+    program = program_soon_after(archive_of(BACKUP_FORMAT))
+
+    with Cells(tmp_path, *prefix.restoring(2), partitions=2, program=program) as cluster:
+        assert_orders_finish(cluster)
+
+        assert back_up(cluster.nodes[1], 3) == "done"
 
 
 def test_the_manual_names_the_release_of_every_backup_format():

@@ -4,9 +4,8 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from flowplane_engine.core.partitioning import partition_of_key
 from tests.formats.recorded import LAST_COMMITS, check_out
-from tests.node.backup.cells.restores import assert_instances, create_everywhere, restart_all
+from tests.node.backup.cells.restores import assert_instances, create_everywhere, create_in_last_cell, restart_all
 from tests.node.backup.moves import is_listening, launched
 from tests.node.backup.store import back_up, with_limit
 from tests.node.cells.cells import Cells
@@ -104,14 +103,6 @@ def test_no_cell_goes_back_to_its_data_from_before_an_upgrade(tmp_path):
         (second.folder / "format").write_text("99")
 
         assert second.fail_to_start()[0] == 5
-
-
-def create_in_last_cell(cluster):
-    """Start instances until the last cell has one."""
-    created = [cluster.create()]
-    while partition_of_key(created[-1]) != cluster.partitions:
-        created.append(cluster.create())
-    return set(created)
 
 
 def test_backups_from_before_and_after_a_growth_are_restored_and_a_cell_joins_without_any(tmp_path, prefix):
