@@ -104,6 +104,7 @@ class Settings:
     placement: int | None
     owner_url: str
     requires_data: bool
+    is_new_cell: bool
     is_from_single_node: bool
     salvage: bool
     sealing_keys: tuple[str, ...] = field(repr=False)
@@ -222,6 +223,8 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=parse_count)
     add("owner-url", "URL", "where else to ask for the number in PREFIX/owner", type=parse_url)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=parse_yes, default="no")
+    new_cell_help = "this cell is being added: an empty folder joins the --data-epoch timeline, and loads no backup"
+    add("new-cell", "yes|no", new_cell_help, type=parse_yes, default="no")
     conversion_help = "convert the single node's data on node 0 into the cluster's data"
     add("from-single-node", "yes|no", conversion_help, type=parse_yes, default="no")
     parser.add_argument(
@@ -268,6 +271,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     if layout.cell_size:
         cells = CellSettings(args.cell_links, secret)
     store = _read_store(parser, args, environment)
+    if args.new_cell and (args.require_data or layout.partition_ids[0] <= layout.message_partitions):
+        parser.error("--new-cell is only for a cell beyond --message-partitions, and without --require-data")
     if args.from_single_node and not (cluster and args.require_data):
         parser.error("--from-single-node needs --log-servers, and --require-data yes on all nodes")
     webhook_networks = args.webhook_networks or ()
@@ -310,6 +315,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         placement=args.placement,
         owner_url=args.owner_url or "",
         requires_data=args.require_data,
+        is_new_cell=args.new_cell,
         is_from_single_node=args.from_single_node,
         salvage=args.salvage,
         sealing_keys=_read_encryption_keys(environment, store, secret),

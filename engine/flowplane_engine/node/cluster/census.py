@@ -49,6 +49,16 @@ class DataLoss:
     complete_until: int | None
     next_node: int | None
 
+    def count_from(self, first_node: int) -> DataLoss:
+        """Return the loss with the ids that its cell's nodes have in the whole cluster."""
+        return DataLoss(
+            [first_node + node_id for node_id in self.empty_nodes],
+            [first_node + node_id for node_id in self.surviving_nodes],
+            [first_node + node_id for node_id in self.absent_nodes],
+            self.complete_until,
+            None if self.next_node is None else first_node + self.next_node,
+        )
+
 
 class Census:
     """The reports of all nodes that one node can reach, with its own."""

@@ -94,11 +94,12 @@ class DataWatch:
         return Census(self._folder.layout, reports, self._known_survivors, requires_data=self._requires_data)
 
     def find_loss(self) -> DataLoss | None:
-        """See `Census`."""
+        """See `Census`. People read the result, so it has the ids of `--node-id`."""
         loss = self.take_census().find_loss()
-        if loss is not None:
-            self._known_survivors.update(loss.surviving_nodes)
-        return loss
+        if loss is None:
+            return None
+        self._known_survivors.update(loss.surviving_nodes)
+        return loss.count_from(self._folder.layout.first_node)
 
     async def run(self, idling: Idling) -> None:
         """Log a loss when it is found.
@@ -117,7 +118,7 @@ class DataWatch:
 
     async def decide_to_continue(self, _: Query) -> HttpResponse:
         """Answer `POST /continue`."""
-        node_id = self._folder.layout.node_id
+        node_id = self._folder.layout.first_node + self._folder.layout.node_id
         if self._is_decided or self._continuation.is_prepared:
             return json_response({"node_id": node_id})
         if (loss := self.find_loss()) is None:

@@ -15,6 +15,7 @@ from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.replacement import check_not_replaced
+from flowplane_engine.storage.usage import write_inherited
 from flowplane_engine.storage.versions import DataVersions, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -51,6 +52,8 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
             are_connectors_off = versions.current.is_before("1.7.0")
         if are_connectors_off:
             write_durably(folder.path / OFF_BY_DEFAULT, b"")
+        if settings.is_new_cell and settings.origin is not None and versions.is_empty:
+            _join_timeline(versions, settings.origin)
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)
         _undo_unwanted_conversion(folder)
@@ -63,6 +66,14 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
             from flowplane_engine.node.startup.continuation import prepare_continuation  # noqa: PLC0415
 
             prepare_continuation(folder, versions, settings, decision)
+
+
+def _join_timeline(versions: DataVersions, origin: Origin) -> None:
+    """Begin with empty data on the cluster's timeline. Its backup has nothing for this cell, and may be deleted."""
+    empty = versions.make_scratch_folder()
+    write_inherited(empty, origin.timeline, [])
+    origin.write(empty)
+    versions.switch_to(empty)
 
 
 def _undo_unwanted_conversion(folder: DataFolder) -> None:
@@ -131,14 +142,16 @@ def _change_data(versions: DataVersions, settings: Settings, requested: Origin) 
 
 def _change_release(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
     current = versions.current
+    # One cell must not go back to a copy alone, because the others would keep what it has sent them since.
+    has_other_cells = folder.layout.cells > 1
     if current.is_of_later_release:
         # Once the later release has served, only its data has all acknowledged commands. The copy is the last resort.
         copies = [copy for copy in versions.find_previous(current) if not Origin.read(copy).is_of_later_release]
-        if copies and (folder.is_unproven or folder.has_later_format):
+        if copies and not has_other_cells and (folder.is_unproven or folder.has_later_format):
             versions.switch_to(copies[0])
             logger.info("copy_from_before_taken release=%s", current.release)
         folder.check_format()
-    elif not versions.is_empty and not folder.layout.is_cluster:
+    elif not versions.is_empty and not folder.layout.is_cluster and not has_other_cells:
         # A cluster keeps no copy: a log server that went back to one would forget its votes and acknowledgements.
         folder.check_layout()
         versions.keep_copy(settings.disk_reserve_bytes)
