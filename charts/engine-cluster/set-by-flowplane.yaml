@@ -13,6 +13,7 @@ digest: null
 fromSingleNode: null
 managedBy: flowplane
 namespace.create: false
+newCells: 0
 quota.inUse: null
 release.version: null
 replicas: null
@@ -21,6 +22,7 @@ restoreFrom: null
 sealingKeys.existingSecret: ""
 sealingKeys.value: ""
 size.brokers: 1
+size.cells: 1
 size.messagePartitions: 0
 size.partitions: 1
 size.replicationFactor: 1

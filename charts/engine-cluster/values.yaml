@@ -31,6 +31,9 @@ image:
   pullSecrets: []
 
 size:
+  # Equal groups of nodes, among which the partitions are divided. With several, `brokers` must be cells x
+  # replicationFactor, and `partitions` a multiple of cells. Above 1 it needs release 1.8.
+  cells: 1
   # Nodes, each a pod with a volume. Exactly 1 without replication, otherwise at least replicationFactor.
   brokers: 1
   # 1 to 32 partitions, and 1, 3 or 5 copies of the log. Above 1 they need release 1.1. README.md says how they grow.
@@ -70,6 +73,8 @@ dataEpoch: "0"
 restoreFrom: ""
 # Set this once the engine has served. An empty volume is then an error, instead of a fresh start or another restore.
 requireData: false
+# How many of the last cells are being added. They start empty, whatever requireData and restoreFrom say.
+newCells: 0
 # With replication and requireData: engine-0 turns a single node's data into the cluster's. Needs release 1.7.
 fromSingleNode: false
 # Even new data leaves the jobs of connectors to workers, until a person switches the connectors on.

@@ -43,13 +43,14 @@ class Pool:
     name: str
 
     @contextmanager
-    def install(self, size: str, scheduling: Values, *, nodes: int = 0) -> Iterator[Installation]:
-        """Yield a cluster of this size from the catalogue. `nodes` overrides its number of nodes."""
+    def install(self, size: str, scheduling: Values, *, nodes: int = 0, cells: int = 1) -> Iterator[Installation]:
+        """Yield a cluster with cells of this size from the catalogue. `nodes` overrides its number of nodes."""
         (entry,) = (entry for entry in SIZES if entry.slug == size)
         values = {
             "size": {
-                "brokers": nodes or entry.nodes,
-                "partitions": entry.partitions,
+                "cells": cells,
+                "brokers": nodes or cells * entry.nodes,
+                "partitions": cells * entry.partitions,
                 "replicationFactor": entry.replication_factor,
             },
             "scheduling": merged(SCHEDULING, {"nodeSelector": {"type": self.name}, **scheduling}),
@@ -61,7 +62,7 @@ class Pool:
     def find_machines(self, installation: Installation) -> dict[str, str]:
         """Wait until all pods are scheduled, and return the machine of each."""
         namespace, machines = installation.namespace, {}
-        count = namespace.get("statefulset/engine")["spec"]["replicas"]
+        count = sum(found["spec"]["replicas"] for found in namespace.get("statefulsets")["items"])
 
         def are_scheduled() -> bool:
             pods = [pod for pod in namespace.get("pods")["items"] if "nodeName" in pod["spec"]]
@@ -110,6 +111,13 @@ def pool(kubernetes: Kubernetes, helm: str) -> Iterator[Pool]:
 @pytest.mark.parametrize("size", [pytest.param("resilient", marks=pytest.mark.chaos), "resilient-plus"])
 def test_log_servers_land_in_three_zones(pool: Pool, size: str) -> None:
     with pool.install(size, {}) as cluster:
+        assert pool.find_log_zones(cluster) == ["a", "b", "c"]
+
+
+def test_each_cell_lands_in_three_zones_although_there_are_more_nodes_than_machines(pool: Pool) -> None:
+    with pool.install("resilient", {"antiAffinity": "required"}, cells=2) as cluster:
+        machines = pool.find_machines(cluster)
+        assert sorted(machines[f"engine-cell2-{node_id}"][0] for node_id in (3, 4, 5)) == ["a", "b", "c"]
         assert pool.find_log_zones(cluster) == ["a", "b", "c"]
 
 

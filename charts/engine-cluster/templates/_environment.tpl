@@ -1,4 +1,4 @@
-{{/* The node's settings; docs/reference/engine-options.md explains them. */}}
+{{/* The settings of a node in `.Cell`; docs/reference/engine-options.md explains them. */}}
 {{- define "engine-cluster.environment" -}}
 {{- $store := .Values.backupStore -}}
 {{- $tlsKeys := and .Values.tls.existingSecret .Values.tls.secretKeys | default dict -}}
@@ -16,7 +16,11 @@
 -}}
 {{- if include "engine-cluster.hasView" . }}{{ $_ := set $settings "VIEW_DISK" (div (int64 .Values.size.diskMiB) 4) }}{{ end -}}
 {{- with .Values.restoreFrom }}{{ $_ := set $settings "RESTORE_FROM" . }}{{ end -}}
-{{- if .Values.requireData }}{{ $_ := set $settings "REQUIRE_DATA" "yes" }}{{ end -}}
+{{- if gt .Cell (sub (include "engine-cluster.cells" .) .Values.newCells) -}}
+{{- $_ := set $settings "NEW_CELL" "yes" -}}
+{{- else if .Values.requireData -}}
+{{- $_ := set $settings "REQUIRE_DATA" "yes" -}}
+{{- end -}}
 {{- with int .Values.archiveIntervalSeconds }}{{ $_ := set $settings "ARCHIVE_INTERVAL" . }}{{ end -}}
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
 {{- with include "engine-cluster.messagePartitions" . }}{{ $_ := set $settings "MESSAGE_PARTITIONS" . }}{{ end -}}
@@ -35,6 +39,10 @@
 {{- $_ := set $settings "LOG_SERVERS" (include "engine-cluster.logAddresses" (dict "root" . "port" 4222)) -}}
 {{- $_ := set $settings "LOG_ROUTES" (include "engine-cluster.logAddresses" (dict "root" . "port" 6222)) -}}
 {{- end -}}
+{{- if include "engine-cluster.hasCells" . -}}
+{{- $_ := set $settings "CELLS" (int .Values.size.cells) -}}
+{{- $_ := set $settings "CELL_LINKS" (include "engine-cluster.logAddresses" (dict "root" . "port" 7222)) -}}
+{{- end -}}
 {{- if $store.enabled -}}
 {{- $settings = merge $settings (dict
   "BACKUP_ENDPOINT" $store.endpoint
@@ -48,7 +56,7 @@
 - name: FLOWPLANE_ENGINE_{{ $name }}
   value: {{ $value | quote }}
 {{- end }}
-{{- if include "engine-cluster.isReplicated" . }}
+{{- if include "engine-cluster.hasPeers" . }}
 {{- $secret := .Values.clusterSecret | default dict }}
 - name: FLOWPLANE_ENGINE_NODE_ID
   valueFrom:

@@ -1,9 +1,12 @@
-{{- /* A single node gets no budget: it could only forbid all evictions, which blocks the draining of its machine. */ -}}
+{{- /* Each cell has its own majority, and so its own budget. A single node gets none: it could only forbid all evictions, which blocks the draining of its machine. */ -}}
 {{- if include "engine-cluster.isReplicated" . }}
+{{- range until (int (include "engine-cluster.cells" .)) }}
+{{- with set (omit $ "Cell") "Cell" (add1 .) }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: engine
+  name: {{ include "engine-cluster.cellName" .Cell }}
   namespace: {{ .Release.Namespace }}
   {{- include "engine-cluster.metadata" (dict "root" . "component" "engine") | nindent 2 }}
 spec:
@@ -11,6 +14,7 @@ spec:
   # By default, two unready pods could not be evicted, and would block the draining of their machines.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels:
-      {{- include "engine-cluster.selector" . | nindent 6 }}
+    {{- include "engine-cluster.cellPods" . | nindent 4 }}
+{{- end }}
+{{- end }}
 {{- end }}

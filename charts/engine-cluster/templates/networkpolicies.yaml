@@ -43,17 +43,23 @@ spec:
   policyTypes: [Egress]
   egress:
     {{- include "shared.dnsRules" .Values.networkPolicy | trim | nindent 4 }}
+{{- $betweenNodes := dict }}
 {{- if include "engine-cluster.isReplicated" . }}
+{{- $_ := set $betweenNodes "log" (list (dict "port" 4222 "protocol" "TCP") (dict "port" 6222 "protocol" "TCP")) }}
+{{- end }}
+{{- if include "engine-cluster.hasCells" . }}
+{{- $_ := set $betweenNodes "cell-links" (list (dict "port" 7222 "protocol" "TCP")) }}
+{{- end }}
 {{- $pods := dict "podSelector" (dict "matchLabels" (include "engine-cluster.selector" . | fromYaml)) }}
-{{- $ports := list (dict "port" 4222 "protocol" "TCP") (dict "port" 6222 "protocol" "TCP") }}
+{{- range $name, $ports := $betweenNodes }}
 ---
 # A peer without a namespaceSelector matches only pods in this namespace.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: log
-  namespace: {{ .Release.Namespace }}
-  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
+  name: {{ $name }}
+  namespace: {{ $.Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" $ "component" "network") | nindent 2 }}
 spec:
   {{- toYaml $pods | nindent 2 }}
   policyTypes: [Ingress, Egress]

@@ -30,7 +30,7 @@ data:
   {{- end }}
 {{- end }}
 {{- $secret := .Values.clusterSecret | default dict }}
-{{- if and (include "engine-cluster.isReplicated" .) (not $secret.existingSecret) }}
+{{- if and (include "engine-cluster.hasPeers" .) (not $secret.existingSecret) }}
 {{- $present := dig "data" "secret" "" (lookup "v1" "Secret" .Release.Namespace "cluster-secret") }}
 ---
 apiVersion: v1

@@ -28,6 +28,12 @@ spec:
       protocol: TCP
       targetPort: log-routes
     {{- end }}
+    {{- if include "engine-cluster.hasCells" . }}
+    - name: cell-links
+      port: 7222
+      protocol: TCP
+      targetPort: 7222
+    {{- end }}
 ---
 # Clients connect here.
 apiVersion: v1

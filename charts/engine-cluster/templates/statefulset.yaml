@@ -1,14 +1,30 @@
+{{- /* Each cell has a StatefulSet, because only pods with their own template can be spread as a group. */ -}}
+{{- range until (int (include "engine-cluster.cells" .)) }}
+{{- with set (omit $ "Cell") "Cell" (add1 .) }}
+{{- $firstNode := mul (sub .Cell 1) .Values.size.replicationFactor }}
+{{- $replicas := include "engine-cluster.replicas" . }}
+{{- $podLabels := deepCopy (.Values.podLabels | default dict) }}
+{{- if include "engine-cluster.hasCells" . }}
+{{- $replicas = sub $replicas $firstNode | min .Values.size.replicationFactor | max 0 }}
+{{- $_ := set $podLabels "flowplane.dev/cell" (toString .Cell) }}
+{{- end }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: engine
+  name: {{ include "engine-cluster.cellName" .Cell }}
   namespace: {{ .Release.Namespace }}
   {{- $fixed := dict }}
   {{- with include "engine-cluster.layout" . }}{{ $_ := set $fixed "flowplane.dev/layout" . }}{{ end }}
   {{- include "engine-cluster.metadata" (dict "root" . "component" "engine" "annotations" $fixed) | nindent 2 }}
 spec:
   serviceName: engines
-  replicas: {{ include "engine-cluster.replicas" . }}
+  replicas: {{ $replicas }}
+  {{- if $firstNode }}
+  # A node takes its id from the end of its pod's name.
+  ordinals:
+    start: {{ $firstNode }}
+  {{- end }}
   # With OrderedReady, a pod that is not ready would block the change that repairs it, and the nodes that it waits for.
   podManagementPolicy: Parallel
   revisionHistoryLimit: 3
@@ -21,6 +37,10 @@ spec:
   selector:
     matchLabels:
       {{- include "engine-cluster.selector" . | nindent 6 }}
+      {{- /* The first cell's selector is immutable. A StatefulSet never adopts a pod that has another's name. */}}
+      {{- if $firstNode }}
+      flowplane.dev/cell: {{ quote .Cell }}
+      {{- end }}
   template:
     metadata:
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
@@ -30,7 +50,7 @@ spec:
       {{- range $name, $value := dict "digest" .Values.digest "release" .Values.release.version "data-epoch" .Values.dataEpoch "restore-from" .Values.restoreFrom }}
       {{- $_ := set $annotations (print "flowplane.dev/" $name) ($value | default "") }}
       {{- end }}
-      {{- include "engine-cluster.metadata" (dict "root" . "component" "engine" "labels" .Values.podLabels "annotations" $annotations) | nindent 6 }}
+      {{- include "engine-cluster.metadata" (dict "root" . "component" "engine" "labels" $podLabels "annotations" $annotations) | nindent 6 }}
     spec:
       serviceAccountName: engine
       automountServiceAccountToken: false
@@ -59,6 +79,11 @@ spec:
               protocol: TCP
             - name: log-routes
               containerPort: 6222
+              protocol: TCP
+            {{- end }}
+            {{- if include "engine-cluster.hasCells" . }}
+            - name: cell-links
+              containerPort: 7222
               protocol: TCP
             {{- end }}
           {{- /* A node does not respond while it restores or converts its data, and a restart would repeat that. */}}
@@ -146,3 +171,5 @@ spec:
         resources:
           requests:
             storage: {{ include "shared.mebibytes" (include "engine-cluster.volumeMebibytes" .) | quote }}
+{{- end }}
+{{- end }}
