@@ -141,6 +141,7 @@ _FIELDS = {
     "plan_type": "Size",
     "partitions": "Partitions",
     "replication_factor": "Replication factor",
+    "cells": "Cells",
     "release": "Engine release",
     "region": "Region",
     "recovers_automatically": "Recovers automatically",
@@ -318,9 +319,11 @@ def _format_interval(count: int, named: Mapping[int, str], unit: str) -> str:
     return named.get(count) or f"Every {count} {unit}"
 
 
-def format_layout(nodes: int, partitions: int, replication_factor: int) -> str:
+def format_layout(nodes: int, partitions: int, replication_factor: int, cells: int = 1) -> str:
     """Format a layout, such as "3 nodes, 3 partitions, replication factor 3"."""
     parts = [_pluralize(nodes, "node"), _pluralize(partitions, "partition")]
+    if cells > 1:
+        parts[0] += f" in {cells} cells"
     return ", ".join(parts if replication_factor == 1 else [*parts, f"replication factor {replication_factor}"])
 
 

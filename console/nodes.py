@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from console.labels import Label
+from provisioning.domain.cells import cell_of, partitions_of
 from provisioning.domain.enums import ConditionType, Phase, is_true
 from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import ClusterDetail
@@ -20,9 +21,11 @@ _LABELS = {
 
 @dataclass(frozen=True, slots=True)
 class NodeRow:
-    """A node, with the partitions that it is known to lead."""
+    """A node, with the partitions of its cell, and those that it is known to lead."""
 
     number: int
+    cell: int
+    partitions: range
     code: str
     leads: Collection[int] = ()
 
@@ -34,10 +37,9 @@ class NodeRow:
 
 @dataclass(frozen=True, slots=True)
 class NodeTable:
-    """All nodes, and one sentence about them. Every node has a copy of every partition."""
+    """All nodes, and one sentence about them."""
 
     rows: Sequence[NodeRow]
-    partitions: range
     summary: str
 
 
@@ -49,16 +51,22 @@ def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None
 def describe_nodes(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None) -> NodeTable:
     """Return what the engine has said of its nodes, or without that what the cluster's conditions imply."""
     numbers, partitions = range(cluster.row.size.nodes), range(1, cluster.row.partitions + 1)
+
+    def describe(number: int, code: str, leads: Collection[int] = ()) -> NodeRow:
+        size = cluster.row.size
+        cell = cell_of(size, number)
+        return NodeRow(number, cell, partitions_of(size, cell) if size.cells > 1 else partitions, code, leads)
+
     if leadership is None:
         state, summary = _infer(cluster)
-        return NodeTable([NodeRow(number, state) for number in numbers], partitions, summary)
+        return NodeTable([describe(number, state) for number in numbers], summary)
     rows = [
-        NodeRow(number, "running", leadership[number]) if number in leadership else NodeRow(number, "not_running")
+        describe(number, "running", leadership[number]) if number in leadership else describe(number, "not_running")
         for number in sorted({*numbers, *leadership})
     ]
     has_leaders = set(partitions) <= set().union(*leadership.values())
     summary = "A filled circle marks the partition’s leader." if has_leaders else "A partition has no leader."
-    return NodeTable(rows, partitions, summary)
+    return NodeTable(rows, summary)
 
 
 def _infer(cluster: ClusterDetail) -> tuple[str, str]:

@@ -5,10 +5,12 @@ The planner is level-triggered. It never sees the triggering event, so a lost or
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import assert_never
 
+from provisioning.domain.cells import cell_of, count_cells
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import (
@@ -182,6 +184,14 @@ def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     return observed.available and all(node.healthy for node in _observed_nodes(desired.node_ids, observed))
 
 
+def count_cells_with_data(desired: DesiredCluster, observed: ObservedCluster) -> int:
+    """Return how many cells this observation shows to have data. None of them may start empty again."""
+    if is_applied(desired, observed) and is_steady(desired, observed):
+        return desired.size.cells
+    serving = len(desired.cells_with_data) if observed.available else 0
+    return max(serving, count_cells(desired.size, observed.open_partitions))
+
+
 def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
     """Freeze the engine for a move, or unfreeze an engine that no move needs frozen.
 
@@ -217,11 +227,14 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
     No further node is stopped meanwhile, because a node's memory may hold records that no disk has.
     """
     nodes = _observed_nodes(desired.node_ids, observed)
-    is_accepted = loss.is_accepted(desired.loss_accepted_at)
+    is_accepted = loss.is_accepted(desired.decision_about(loss))
+    if is_accepted:
+        # Another cell may be waiting for a decision of its own.
+        nodes = [node for node in nodes if cell_of(desired.size, node.node_id) == loss.cell]
     if stopping := [node for node in nodes if node.stopping]:
         return _stop_nodes(stopping, StepKind.STOP_ENGINE)
     if is_accepted and loss.lacks_folders:
-        return StartEngine(tuple(desired.node_ids), StepKind.CONTINUE)
+        return StartEngine(tuple(node.node_id for node in nodes), StepKind.CONTINUE)
     if absent := tuple(node.node_id for node in nodes if not node.running):
         return StartEngine(_next_to_start(absent, observed))
     if not is_accepted:
@@ -233,12 +246,14 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
 
 
 def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    nodes = _observed_nodes(desired.node_ids, observed)
+    nodes = _list_due_nodes(desired, observed)
     running = [node for node in nodes if node.running]
     outdated = [node for node in running if node.digest != desired.digest or not node.has_desired_data]
     absent = tuple(node.node_id for node in nodes if not node.running)
     stopping = [node for node in running if node.stopping]
     if not outdated and not absent and not stopping:
+        if len(nodes) < desired.size.nodes:
+            return Wait(StepKind.ROLLING_RESTART)
         return _plan_after_startup(desired, observed)
     # Outdated nodes keep serving until their replacements are ready to start.
     if observed.release is not ReleaseState.READY:
@@ -247,7 +262,7 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
         return _stop_all(observed)
     step = _choose_start_step(desired, nodes)
     if stopping:
-        if desired.size.nodes == 1:
+        if desired.size.replication_factor == 1:
             step = StepKind.STOP_ENGINE
         return _stop_nodes(stopping, step)
     if absent:
@@ -256,6 +271,21 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
     if next_node is None:
         return Wait(step)
     return StopEngine((next_node.node_id,), step)
+
+
+def _list_due_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
+    """Return the nodes that should run now.
+
+    A new cell starts once the running cells have restarted and know of it. Before that, it would get its share of the
+    clients without being able to pass their calls on.
+    """
+    nodes = _observed_nodes(desired.node_ids, observed)
+    earlier = [node for node in nodes if not desired.is_in_new_cell(node.node_id)]
+    if not observed.running or all(
+        node.digest == desired.digest and (node.healthy or node.has_caught_up) for node in earlier
+    ):
+        return nodes
+    return [node for node in nodes if node in earlier or node in observed.nodes]
 
 
 def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
@@ -313,7 +343,7 @@ def _next_to_replace(
     """Return the next node of a rolling restart, or None to wait.
 
     Nodes restart from the highest id down, and only while all are healthy, so the others keep every partition
-    available. A single unhealthy node goes first: it is not serving anyway, and the change may fix it. That needs
+    available. A cell's only unhealthy node goes first: it is not serving anyway, and the change may fix it. That needs
     the others to serve every partition. Otherwise the node may hold records that the log has lost.
     """
     if not observed.available:
@@ -321,13 +351,13 @@ def _next_to_replace(
     # A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
     # short together, and a size with more partitions never has less memory or disk.
     is_growing = 0 < observed.open_partitions < desired.size.partitions
-    nodes = _observed_nodes(desired.node_ids, observed)
+    nodes = _list_due_nodes(desired, observed)
     unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
     if not unhealthy:
         return outdated[-1]
-    if len(unhealthy) == 1 and unhealthy[0] in outdated:
-        return unhealthy[0]
-    return None
+    counts = Counter(cell_of(desired.size, node.node_id) for node in unhealthy)
+    alone = (node for node in unhealthy if counts[cell_of(desired.size, node.node_id)] == 1)
+    return next((node for node in alone if node in outdated), None)
 
 
 def _needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bool:
@@ -411,8 +441,8 @@ def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedC
     ]
     is_upgraded = any(node.release not in ("", desired.release.version) for node in before)
     is_restored = any(not node.has_desired_data for node in before)
-    # With replicas, an upgrade keeps no copy of the data. A node's copy would lack what the others acknowledge later.
-    keeps_copy = is_restored or (is_upgraded and desired.size.replication_factor == 1)
+    # With several nodes, an upgrade keeps no copy of the data. A copy would lack what the others acknowledge later.
+    keeps_copy = is_restored or (is_upgraded and desired.size.nodes == 1)
     return replace(
         observed,
         exists=True,

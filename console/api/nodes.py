@@ -18,9 +18,10 @@ from tenants.api.response_schema import ResponseSchema
 
 
 class ClusterNodeShape(ResponseSchema):
-    """A node. Each has a copy of every partition."""
+    """A node. Each has a copy of every partition of its cell."""
 
     id = serializers.IntegerField()
+    cell = serializers.IntegerField()
     state = one_of(("running", "not_running", "stopped", "unknown"))()
     leads = serializers.ListField(child=serializers.IntegerField(), help_text="The partitions that it leads.")
 
@@ -41,5 +42,5 @@ class NodesView(ActorView):
         cluster = selectors.cluster(self.actor, cluster_id)
         leadership = topology.leadership_of(self.actor, cluster)
         rows = describe_nodes(cluster, leadership).rows
-        nodes = [{"id": row.number, "state": row.code, "leads": sorted(row.leads)} for row in rows]
+        nodes = [{"id": row.number, "cell": row.cell, "state": row.code, "leads": sorted(row.leads)} for row in rows]
         return Response({"is_live": leadership is not None, "nodes": nodes})

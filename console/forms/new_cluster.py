@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from django import forms
@@ -16,6 +16,7 @@ from console.labels import (
 )
 from provisioning import policy
 from provisioning.domain.enums import Stage
+from provisioning.domain.layouts import DataLayout, backup_numbers, fits_cells
 from provisioning.domain.releases import Feature, supports, version_order
 from provisioning.domain.spec import ClusterRequest
 from provisioning.selectors import BackupDetail, PointInTime, downgrades_of, revives_erased_data
@@ -28,7 +29,7 @@ class CopySource:
 
     cluster: Any
     release: str
-    partitions: int
+    layout: DataLayout
     hidden: dict[str, Any]
 
     @classmethod
@@ -36,10 +37,12 @@ class CopySource:
         """Describe a backup or a point in time."""
         if isinstance(origin, BackupDetail):
             row = origin.row
-            return cls(row.cluster, row.release_id, row.partitions, {"from_backup": row.pk})
+            return cls(row.cluster, row.release_id, row.layout, {"from_backup": row.pk})
         cluster = origin.source.row
         hidden = {"from_cluster": cluster.pk, "as_of": policy.format_instant(origin.as_of)}
-        return cls(cluster, origin.release, origin.partitions, hidden)
+        numbers = backup_numbers(cluster.size, origin.partitions)
+        layout = replace(cluster.layout, partitions=numbers["partitions"], cells=numbers["cells"])
+        return cls(cluster, origin.release, layout, hidden)
 
 
 class ClusterForm(forms.Form):
@@ -136,7 +139,7 @@ class _SourceFilter:
         return self._source is None or set(self._source.cluster.required_labels) <= set(region.labels)
 
     def size(self, size: Any) -> bool:
-        return self._source is None or size.partitions >= self._source.partitions
+        return self._source is None or fits_cells(self._source.layout, size.partitions, size.cells)
 
     def release(self, release: Any) -> bool:
         if self._must_erase and not supports(release.version, Feature.ERASURES):

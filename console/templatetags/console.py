@@ -158,7 +158,7 @@ def duration_filter(seconds: float | None) -> str:
 @register.simple_tag
 def layout_of(row: Any) -> str:
     """Describe the layout of a backup or a size."""
-    return format_layout(row.nodes, row.partitions, row.replication_factor)
+    return format_layout(row.nodes, row.partitions, row.replication_factor, row.cells)
 
 
 @register.filter

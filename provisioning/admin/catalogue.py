@@ -247,10 +247,10 @@ def _impact_of_state(before: Region, after: Region) -> Impact:
 class SizeAdmin(CatalogueAdmin):
     """Cluster sizes."""
 
-    list_display = ("name", "slug", "nodes", "partitions", "memory_mib", "disk_mib", "cpu_millis", "available")
+    list_display = ("name", "slug", "cells", "nodes", "partitions", "memory_mib", "disk_mib", "cpu_millis", "available")
     list_filter = ("is_offered",)
     form = SizeForm
-    fixed_in_use = ("nodes", "partitions", "replication_factor", "memory_mib", "disk_mib", "cpu_millis")
+    fixed_in_use = ("cells", "nodes", "partitions", "replication_factor", "memory_mib", "disk_mib", "cpu_millis")
     available = yes_or_no("is_offered", "available")
 
     def is_in_use(self, row: Any) -> bool:

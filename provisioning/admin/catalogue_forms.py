@@ -74,7 +74,7 @@ class SizeForm(AvailabilityForm):
         super().clean()
         if self.changes("slug") and self.value_of("slug") != self.value_of("slug").lower():
             self.refuse("slug", "Use lower case, such as small-plus.")
-        numbers = ("nodes", "partitions", "replication_factor")
+        numbers = ("cells", "nodes", "partitions", "replication_factor")
         if self.must_check(*numbers) and all(self.value_of(name) > 0 for name in numbers):
             for name, rule in layouts.broken_rules(**{name: self.value_of(name) for name in numbers}).items():
                 self.refuse(name, rule)

@@ -8,6 +8,7 @@ from typing import Any
 
 from provisioning.admin.rooms import format_cores, format_gib
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain.cells import cell_of
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading
 from tenants.admin.display import badge
@@ -35,13 +36,14 @@ def describe_nodes(row: Cluster) -> dict[str, Any]:
         "node_columns": [title for title, _ in _COLUMNS.values()],
         "nodes": [
             (
+                cell_of(row.size, node_id),
                 badge(node["status"].replace("_", " ").capitalize(), _TONES.get(node["status"], "bad")),
                 [
                     (title, "-" if node.get(name) is None else show(node[name]))
                     for name, (title, show) in _COLUMNS.items()
                 ],
             )
-            for node in ([] if is_outdated else reading.nodes)
+            for node_id, node in enumerate([] if is_outdated else reading.nodes)
         ],
         "logs": ["\n".join(reversed(lines)) for lines in reading.logs],
         "exits": [entry | {"at": datetime.fromisoformat(entry["at"])} for entry in reversed(row.exits)],

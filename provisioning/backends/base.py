@@ -13,6 +13,7 @@ from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store_access import StoreAccess
+from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.former import FormerEngines
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 
@@ -90,6 +91,8 @@ class ClusterBackend(Protocol):
     progress. A call with a `fencing_token` older than one already seen for that cluster raises `Fenced` and does
     nothing.
 
+    Node ids count through the whole cluster. A method without the desired state also needs the node's `cell`.
+
     Methods raise `Temporary` (retry later) or `Permanent` (a person must act). Both carry a message for customers.
     """
 
@@ -108,16 +111,16 @@ class ClusterBackend(Protocol):
         recreated based on cached state.
         """
 
-    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
-        """Ask a node for its cluster's started instances. Return None if it is not running or not ready."""
+    def read_usage(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> ObservedUsage | None:
+        """Ask a node for its cell's started instances. Return None if it is not running or not ready."""
 
-    def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
+    def reach_node(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeClient:
         """Return a client for a node's management interface, whether it runs or not. Makes no request."""
 
-    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+    def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         """Ask a node for its use of memory, CPU and disk. One that does not run has the status `NO_RESPONSE`."""
 
-    def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
+    def read_log(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> Sequence[str]:
         """Return the end of a node's log as `log_excerpt` reduces it, also after an exit. Empty if there is none."""
 
     def installed_releases(self) -> Sequence[str] | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+from provisioning.domain.cells import list_cells, log_nodes_of
 from provisioning.domain.spec import DesiredSize, ObservedCluster
 
 # The other nodes take over a stopped node's partitions within this time. Clients' retries cover it.
@@ -14,7 +15,7 @@ MAX_PLANNED_PAUSE = timedelta(minutes=1)
 MAX_KNOWN_FAULT = timedelta(seconds=10)
 
 
-def can_fail_over(size: DesiredSize, observed: ObservedCluster) -> bool:
+def can_fail_over(size: DesiredSize, observed: ObservedCluster, cells_with_data: int = 1) -> bool:
     """Return whether a cluster that was just seen not to serve has all it needs to serve again in a moment."""
     if size.replication_factor == 1 or observed.frozen_for or observed.damage or observed.data_loss:
         return False
@@ -23,5 +24,7 @@ def can_fail_over(size: DesiredSize, observed: ObservedCluster) -> bool:
     if observed.client_failure and all(node.healthy for node in observed.nodes):
         # No node has left, so the failed connection did not go to such a node.
         return False
-    responding = sum(observed.node(node_id).responds for node_id in range(size.replication_factor))
-    return responding > size.replication_factor // 2
+    return all(
+        sum(observed.node(node_id).responds for node_id in log_nodes_of(size, cell)) > size.replication_factor // 2
+        for cell in list_cells(size)[:cells_with_data]
+    )

@@ -15,6 +15,7 @@ from provisioning.domain.spec import DEFAULT_CPU_MILLIS
 # memory, disk or CPU. The limits here catch a value that was meant in another unit. `layouts` has the
 # engine's own rules.
 SIZE_RANGES = {
+    "cells": (1, 32),
     "nodes": (1, 99),
     "partitions": (1, 1000),
     "replication_factor": (1, 99),
@@ -67,6 +68,7 @@ class SizeEntry:
     disk_mib: int
     heap_mib: int = 0
     cpu_millis: int = DEFAULT_CPU_MILLIS
+    cells: int = 1
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.operator_notes import with_note
 
 # Clocks differ, and a node whose folder was deleted keeps acknowledging records until a worker has ended it.
@@ -22,6 +23,7 @@ class DataLoss:
         complete_until: a survivor has all that was acknowledged before this time. Anything later may be lost.
         next_node: the survivor that takes the request to continue, or None if none does now.
         lacks_folders: the region has not started the empty nodes, because their disks may only be unmounted.
+        cell: the cell whose majority is lost. The nodes have their ids in the whole cluster.
     """
 
     empty_nodes: tuple[int, ...]
@@ -30,6 +32,7 @@ class DataLoss:
     complete_until: datetime | None = None
     next_node: int | None = None
     lacks_folders: bool = False
+    cell: int = FIRST_CELL
 
     @classmethod
     def from_json(cls, content: Mapping[str, Any]) -> DataLoss:
@@ -42,6 +45,7 @@ class DataLoss:
             complete_until=datetime.fromtimestamp(milliseconds / 1000, UTC) if milliseconds else None,
             next_node=None if content["next_node"] is None else int(content["next_node"]),
             lacks_folders=content.get("lacks_folders") is True,
+            cell=int(content.get("cell", FIRST_CELL)),
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -53,6 +57,7 @@ class DataLoss:
             "complete_until": round(self.complete_until.timestamp() * 1000) if self.complete_until else None,
             "next_node": self.next_node,
             "lacks_folders": self.lacks_folders,
+            "cell": self.cell,
         }
 
     def is_accepted(self, accepted_at: datetime | None) -> bool:

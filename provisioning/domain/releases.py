@@ -55,6 +55,7 @@ class Feature(Enum):
     VARIABLE_SEARCH = auto()  # an instance's variables can be searched by name
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
+    CELLS = auto()  # several cells form one cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,6 +136,7 @@ TABLE = (
             Feature.VARIABLE_SEARCH,
             Feature.FORM_RULES,
             Feature.CHECKED_VARIABLES,
+            Feature.CELLS,
         ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),

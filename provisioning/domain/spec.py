@@ -12,6 +12,7 @@ from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
 
+from provisioning.domain.cells import FIRST_CELL, cell_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.releases import Feature, supports
 
@@ -84,7 +85,8 @@ class DesiredSize:
 
     The capacity check reserves `memory_mib` for each node, and requires `disk_mib` to be free before it starts. The
     engine ignores `heap_mib`, but running nodes' digests contain it. `layouts` says how a layout can change.
-    `cpu_millis` is a node's weight while its machine is busy, and no limit.
+    `cpu_millis` is a node's weight while its machine is busy, and no limit. `nodes` and `partitions` are those of all
+    cells together.
     """
 
     nodes: int
@@ -94,6 +96,7 @@ class DesiredSize:
     heap_mib: int
     disk_mib: int
     cpu_millis: int = DEFAULT_CPU_MILLIS
+    cells: int = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,6 +162,8 @@ class DesiredCluster:
         console_url: the cluster's page, for the links in its alerts. A change restarts nothing.
         token_url: where the engine gets tokens for clients that use HTTP Basic. A change restarts nothing.
         loss_accepted_at: when an operator decided to continue without lost data, until that is carried out.
+        loss_accepted_cell: the cell that this decision was about.
+        new_cells: how many of the last cells a resize is still adding. A change restarts nothing.
     """
 
     cluster_id: UUID
@@ -181,6 +186,8 @@ class DesiredCluster:
     console_url: str = ""
     token_url: str = ""
     loss_accepted_at: datetime | None = None
+    loss_accepted_cell: int = FIRST_CELL
+    new_cells: int = 0
 
     @property
     def digest(self) -> str:
@@ -203,12 +210,28 @@ class DesiredCluster:
             text += f" restart {self.requested_restarts}"
         if self.placement.number:
             text += f" placement {self.placement.number}"
+        if size.cells > 1:
+            text += f" cells {size.cells}"
         return sha256(text.encode()).hexdigest()[:16]
 
     @property
     def node_ids(self) -> range:
         """The ids of the desired nodes."""
         return range(self.size.nodes)
+
+    @property
+    def cells_with_data(self) -> range:
+        """The cells without which the cluster does not serve. A creation or a restore fills all cells at once."""
+        new_cells = self.new_cells if self.requires_data else 0
+        return range(FIRST_CELL, self.size.cells - new_cells + 1)
+
+    def is_in_new_cell(self, node_id: int) -> bool:
+        """Return whether a node may start empty although the cluster requires its data."""
+        return cell_of(self.size, node_id) not in self.cells_with_data
+
+    def decision_about(self, loss: DataLoss) -> datetime | None:
+        """Return `loss_accepted_at` if it concerns this loss. Each cell's loss needs its own decision."""
+        return self.loss_accepted_at if loss.cell == self.loss_accepted_cell else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,7 +260,8 @@ class ObservedNode:
         running: its process or pod is running.
         stopping: a stop was requested `stopping_seconds` ago, and it has not exited yet.
         digest, release: the values it was last started with; "" if it never started.
-        is_single: it was last started without replicas, so no other node can run beside it.
+        is_single: it was last started without replicas or other cells, so no other node can run beside it.
+        cells: the number of cells that it was last started with.
         responds: its management interface responds.
         healthy: it serves, and it and its log server have caught up.
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
@@ -268,6 +292,7 @@ class ObservedNode:
     # The number of the last revocation that it has; None if it does not respond, or its release takes none.
     revoked_through: int | None = None
     unaudited_changes: int = 0
+    cells: int = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -289,7 +314,7 @@ class ObservedCluster:
         drift: a description of the first object that is missing, changed or extra; "" if none was found. Users read
             it, so it names objects and fields but never their values.
         may_lack_isolation: the drift affects what protects tenants from each other, or has prevented that comparison.
-        available: the engine reports that every partition has a leader and is healthy.
+        available: the engine reports that every partition has a leader and is healthy, in every cell with data.
         healthy_partitions: the number of such partitions.
         open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
         client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
@@ -305,10 +330,12 @@ class ObservedCluster:
         has_outdated_settings: a running node was started before its region's settings changed.
         has_reservation: the region holds capacity for a restart of this cluster.
         damage: a message about unreadable data that keeps the engine from starting, or "".
-        data_loss: what is left if most nodes with a log server have lost their data, or None.
+        damaged_cells: the cells that have that damage.
+        data_loss: what is left if most of a cell's nodes with a log server have lost their data, or None.
         archive_failure: why the engine's last attempt to archive its log failed, or "".
         attention: 0 if the view has no open alert, otherwise a number that is higher for a later alert. None if the
             view cannot tell. It is all that Flowplane learns about alerts.
+        has_monitors: the view has a monitor, which rules out more cells. None if it cannot tell.
         history: a `HistoryState`, and a message about what the history has lost.
         damaged_backups: the number of each backup that the engine has found damaged, with the time in ms since 1970.
         waits_for: a message that says what the cluster is waiting for, or "".
@@ -342,9 +369,11 @@ class ObservedCluster:
     has_outdated_settings: bool = False
     has_reservation: bool = False
     damage: str = ""
+    damaged_cells: tuple[int, ...] = ()
     data_loss: DataLoss | None = None
     archive_failure: str = ""
     attention: int | None = None
+    has_monitors: bool | None = None
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
     waits_for: str = ""

@@ -108,6 +108,9 @@ class Size(models.Model):
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
+    cells = models.PositiveSmallIntegerField(
+        default=1, db_default=1, help_text="Nodes and partitions are divided equally among the cells."
+    )
     nodes = models.PositiveSmallIntegerField(db_column="brokers")
     partitions = models.PositiveSmallIntegerField(help_text="A resize can add partitions, but not remove any.")
     replication_factor = models.PositiveSmallIntegerField()
@@ -151,7 +154,7 @@ class Size(models.Model):
     @property
     def estimated_instances(self) -> int:
         """How many instances can wait; see `catalogue.estimate_instances`."""
-        return estimate_instances(self.disk_mib)
+        return estimate_instances(self.cells * self.disk_mib)
 
 
 class Release(models.Model):

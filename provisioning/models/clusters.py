@@ -175,6 +175,8 @@ class Cluster(OwnedByOrganization):
     )
     # A single node's data may have been converted for replicas, and the engine has not served since.
     is_converting = models.BooleanField(default=False, db_default=False, editable=False)
+    # How many cells were seen to have data. A further cell of its size is still being added, and may start empty.
+    cells_with_data = models.PositiveSmallIntegerField(default=1, db_default=1, editable=False)
     # Its connectors are off by default, even on empty data. The database's default marks the rows of earlier releases.
     keeps_connector_jobs = models.BooleanField(default=False, db_default=True, editable=False)
     # The release before an upgrade or downgrade; set only while that is in progress.
@@ -256,6 +258,7 @@ class Cluster(OwnedByOrganization):
     requested_restarts = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     # See `DesiredCluster`. It counts only while the operation that set it is open.
     loss_accepted_at = models.DateTimeField(null=True, editable=False)
+    loss_accepted_cell = models.PositiveSmallIntegerField(default=1, db_default=1, editable=False)
     is_protected = models.BooleanField(default=False)
     delete_after = models.DateTimeField(null=True, blank=True, verbose_name="undo possible until")
     spec_generation = models.PositiveIntegerField(default=1)
@@ -358,7 +361,7 @@ class Cluster(OwnedByOrganization):
     def layout(self) -> DataLayout:
         """The layout of its data, without a resize that can still go back. One query during a resize."""
         size = self.previous_size or self.size
-        return DataLayout(self.partitions, self.message_partitions, size.replication_factor)
+        return DataLayout(self.partitions, self.message_partitions, size.replication_factor, size.cells)
 
     @property
     def first_token_version(self) -> int:
@@ -413,6 +416,7 @@ class Backup(OwnedByOrganization):
     nodes = models.PositiveSmallIntegerField(db_column="brokers")
     partitions = models.PositiveSmallIntegerField()
     replication_factor = models.PositiveSmallIntegerField()
+    cells = models.PositiveSmallIntegerField(default=1, db_default=1)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     finished_at = models.DateTimeField(null=True, blank=True)
     as_of = models.DateTimeField(null=True, blank=True, verbose_name="point in time")
@@ -452,7 +456,7 @@ class Backup(OwnedByOrganization):
     @property
     def layout(self) -> DataLayout:
         """The layout of its data."""
-        return DataLayout(self.partitions, self.cluster.message_partitions, self.replication_factor)
+        return DataLayout(self.partitions, self.cluster.message_partitions, self.replication_factor, self.cells)
 
     @property
     def taken_at(self) -> datetime:

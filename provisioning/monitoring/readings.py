@@ -21,6 +21,7 @@ from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import ConditionType, is_true
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading
@@ -99,13 +100,15 @@ def _read_log(row: Cluster, node_id: int) -> list[str]:
     if row.region.unreachable_since is not None:
         return ["The log could not be read. The region is unreachable."]
     try:
-        return list(_backend_of(row).read_log(row.pk, node_id))
+        return list(_backend_of(row).read_log(row.pk, node_id, cell_of(row.size, node_id)))
     except (Temporary, Permanent) as error:
         return [f"The log could not be read. {error.message}"]
 
 
 def _read_figures(row: Cluster) -> None:
-    found = [_backend_of(row).read_figures(row.pk, node_id) for node_id in range(row.size.nodes)]
+    found = [
+        _backend_of(row).read_figures(row.pk, node_id, cell_of(row.size, node_id)) for node_id in range(row.size.nodes)
+    ]
     _record(row, found)
     # A reconciliation collects them, and the next one may be hours away.
     if any(node.unaudited_changes for node in found) or _has_reachability_changed(row, found):
@@ -124,17 +127,26 @@ def _record(row: Cluster, found: list[NodeFigures]) -> None:
     now, last = database_now(), ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
     before = dict(enumerate(last.nodes))
     nodes = [asdict(node) | {"cpu_millis": _average_cpu(node, before.get(n, {}))} for n, node in enumerate(found)]
-    # Every node follows all partitions, so the records are those of one node.
-    old, new = (max((node["position"] or 0 for node in each), default=0) for each in (last.nodes, nodes))
+    old, new = (_find_positions(row, each) for each in (last.nodes, nodes))
+    records = sum(max(new.get(cell, 0) - position, 0) for cell, position in old.items() if position)
     seconds = max((now - (last.read_at or now)).total_seconds(), 1)
     figures = {
         "read_at": now,
         "nodes": nodes,
         "memory_mib": sum(node.memory_bytes or 0 for node in found) // _BYTES_PER_MIB,
         "cpu_millis": sum(node["cpu_millis"] or 0 for node in nodes),
-        "records_per_minute": round(max(new - old, 0) * 60 / seconds) if old else 0,
+        "records_per_minute": round(records * 60 / seconds),
     }
     ClusterReading.objects.update_or_create(cluster=row, defaults=figures)
+
+
+def _find_positions(row: Cluster, nodes: list[dict[str, Any]]) -> dict[int, int]:
+    """Return each cell's number of records. Every node follows all partitions of its cell."""
+    positions: dict[int, int] = {}
+    for node_id, node in enumerate(nodes):
+        cell = cell_of(row.size, node_id)
+        positions[cell] = max(positions.get(cell, 0), node["position"] or 0)
+    return positions
 
 
 def _average_cpu(node: NodeFigures, before: dict[str, Any]) -> int | None:

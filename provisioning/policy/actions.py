@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
 from provisioning.domain.availability import MAX_KNOWN_FAULT
+from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import MOVE_KINDS, RELEASE_CHANGES, OperationKind, PauseReason, StepKind
 from provisioning.domain.placement import format_minute
 from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
@@ -36,6 +37,7 @@ from provisioning.planner import (
     TakeBackup,
     Wait,
 )
+from provisioning.policy.cells import growth_refusal, unrecorded_cell, unrequested_removal
 from provisioning.policy.operations import ROLLOUT_KINDS
 
 # A cluster that waits for an operator is checked this often, in case the cause has gone away.
@@ -107,6 +109,7 @@ def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError |
         return pause_refusal(known.situation)
     return (
         _maintenance_or_pause(known.situation)
+        or _harm_to_cells(action, known)
         or _refusal_by_action(action, known)
         or _too_small(known)
         or _lasting_fault(known)
@@ -122,10 +125,10 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     """
     existing = {node.node_id for node in known.observed.nodes}
     is_restart = isinstance(action, StartEngine) and existing.issuperset(action.node_ids)
-    is_upkeep = (
-        isinstance(action, RepairDrift) or action.step is StepKind.UNFREEZE or (is_restart and known.observed.available)
-    )
-    return is_upkeep and _maintenance_or_pause(known.situation) is None
+    # A cell that waits for a person must not keep the other cells down.
+    others_serve = known.observed.available or (known.desired.size.cells > 1 and known.desired.requires_data)
+    is_upkeep = isinstance(action, RepairDrift) or action.step is StepKind.UNFREEZE or (is_restart and others_serve)
+    return is_upkeep and _maintenance_or_pause(known.situation) is None and _harm_to_cells(action, known) is None
 
 
 def may_skip_repair(error: ControlPlaneError, known: Reconciliation, *, is_leaving: bool) -> bool:
@@ -179,6 +182,15 @@ def _pause_message(reason: PauseReason) -> str:
     return _PAUSE_MESSAGES.get(reason, "Changes to this cluster are paused until an operator has reviewed it.")
 
 
+def _harm_to_cells(action: Action, known: Reconciliation) -> ControlPlaneError | None:
+    desired, observed = known.desired, known.observed
+    if removal := unrequested_removal(desired, observed, PAUSED_SECONDS):
+        return removal
+    if known.resize and (refusal := growth_refusal(desired, observed)):
+        return refusal
+    return unrecorded_cell(desired, observed) if isinstance(action, StartEngine) else None
+
+
 def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneError | None:
     observed, attempts = known.observed, known.attempts
     # Without an operation, every second reconciliation retries, with the maximum backoff in between.
@@ -196,7 +208,7 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
         case StopEngine():
             return _unrequested_downgrade(known) or _unrequested_single_node(known)
         case StartEngine():
-            return _missing_data(known) or _start_refusal(known)
+            return _missing_data(known) or _start_refusal(action, known)
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
             return _damage_error(known)
         case Wait(StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART) if (
@@ -231,7 +243,7 @@ def _unrequested_downgrade(known: Reconciliation) -> ReconcilePaused | None:
 def _unrequested_single_node(known: Reconciliation) -> ReconcilePaused | None:
     """Refuse to stop replicas for one node that could not start. Flowplane's database then predates their resize."""
     desired = known.desired
-    if desired.size.replication_factor > 1 or known.resize or desired.lifecycle is not Lifecycle.RUNNING:
+    if desired.size.nodes > 1 or known.resize or desired.lifecycle is not Lifecycle.RUNNING:
         return None
     if not any(node.healthy and node.node_id > 0 for node in known.observed.nodes):
         return None
@@ -252,10 +264,13 @@ def _missing_data(known: Reconciliation) -> DataMissing | None:
     )
 
 
-def _start_refusal(known: Reconciliation) -> ControlPlaneError | None:
+def _start_refusal(action: StartEngine, known: Reconciliation) -> ControlPlaneError | None:
     observed, attempts = known.observed, known.attempts
     # A new operation or a retry gets one start, because the files may have been repaired.
-    if observed.damage and (known.situation.operation is None or StepKind.START_ENGINE in attempts.tried_steps):
+    has_tried = known.situation.operation is None or StepKind.START_ENGINE in attempts.tried_steps
+    # Damage in one cell must not keep the nodes of another from restarting.
+    has_intact_node = any(cell_of(known.desired.size, it) not in observed.damaged_cells for it in action.node_ids)
+    if observed.damage and has_tried and not (observed.damaged_cells and has_intact_node):
         return _damage_error(known)
     reason = observed.last_exit or _EARLY_EXIT
     if attempts.rollout_deadline is not None and attempts.starts >= MAX_ROLLOUT_STARTS:
@@ -309,14 +324,14 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 
 
-def rollback_discards_work(kind: OperationKind | None, *, replication_factor: int) -> bool:
+def rollback_discards_work(kind: OperationKind | None, *, nodes: int) -> bool:
     """Return whether a rollback returns to a copy of the data, which lacks the work since the engine's restart.
 
     A restore keeps such a copy, and so does the upgrade of a single node. After any other change of release, the
     previous release continues on the same data.
     """
     if kind is OperationKind.UPGRADE:
-        return replication_factor == 1
+        return nodes == 1
     return kind is OperationKind.RESTORE_BACKUP
 
 
@@ -329,6 +344,6 @@ def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
     rollback = f"{reason} The cluster is rolled back to {rollout.previous_release}"
     if known.observed.data_loss is not None:
         return UpgradeFailed(f"{rollback}.")
-    if rollback_discards_work(known.situation.operation, replication_factor=known.desired.size.replication_factor):
+    if rollback_discards_work(known.situation.operation, nodes=known.desired.size.nodes):
         return UpgradeFailed(f"{rollback}, with its previous data. {DISCARDED_WORK}")
     return UpgradeFailed(f"{rollback}, and keeps its data.")

@@ -23,6 +23,7 @@ from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
 from provisioning.backends.engine.client import NodeClient
+from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import ConditionType
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, ObservedCluster
@@ -118,9 +119,13 @@ def _resume_delivery(row: Cluster) -> None:
         Audience.objects.filter(pk=row.audience_id).update(delivery_due_at=Now())
 
 
+def _reach(backend: ClusterBackend, row: Cluster, node_id: int) -> NodeClient:
+    return backend.reach_node(row.pk, node_id, cell_of(row.size, node_id))
+
+
 def _deliver(row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]]) -> None:
     backend = executor.backend_of(row.region_id, row.region.backend)
-    send_revocations(backend.reach_node(row.pk, node_id), revocations)
+    send_revocations(_reach(backend, row, node_id), revocations)
 
 
 def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
@@ -134,7 +139,7 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
     for node in observed.nodes:
         # Always ask a frozen node: its cluster is about to move away, and its status may be seconds old.
         if node.unaudited_changes or (node.is_frozen and node.revoked_through is not None):
-            _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
+            _collect_or_warn(row, _reach(backend, row, node.node_id), deadline)
 
 
 def _send_missing_revocations(
@@ -148,7 +153,7 @@ def _send_missing_revocations(
     revocations = list_revocations(row.audience_id)
     try:
         while behind and time.monotonic() < deadline:
-            send_revocations(backend.reach_node(row.pk, behind[-1]), revocations)
+            send_revocations(_reach(backend, row, behind[-1]), revocations)
             behind.pop()
     except (Temporary, Permanent) as error:
         logger.warning("sending revocations failed: %s", error.message, extra={"cluster_id": row.pk})
@@ -163,7 +168,7 @@ def collect_before(action: Action, row: Cluster, backend: ClusterBackend, observ
         is_stopped = isinstance(action, StopEngine | RetireNodes) and node.node_id in action.node_ids
         is_ending = is_stopped or isinstance(action, RemoveCluster)
         if is_ending and node.revoked_through is not None and not node.stopping:
-            _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
+            _collect_or_warn(row, _reach(backend, row, node.node_id), deadline)
 
 
 def collect_unobserved(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
@@ -175,7 +180,7 @@ def collect_unobserved(row: Cluster, backend: ClusterBackend, observed: Observed
     for node_id in range(row.size.nodes):
         # Errors are expected, because the nodes have already stopped if the deletion had an undo window.
         with suppress(Temporary, Permanent):
-            _collect(row, backend.reach_node(row.pk, node_id), deadline)
+            _collect(row, _reach(backend, row, node_id), deadline)
 
 
 def _collect_or_warn(row: Cluster, client: NodeClient, deadline: float) -> None:

@@ -7,6 +7,7 @@ until a reading succeeds.
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from collections.abc import Iterator
 from datetime import timedelta
 from itertools import islice
@@ -18,16 +19,17 @@ from common.errors import Permanent, Temporary
 from provisioning import conditions
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
+from provisioning.domain.cells import FIRST_CELL, cell_of, list_cells
 from provisioning.domain.spec import ObservedCluster
 from provisioning.models import Cluster
-from provisioning.planner import Action, RemoveCluster, StopEngine
+from provisioning.planner import Action, RemoveCluster, StopEngine, count_cells_with_data
 
 logger = logging.getLogger(__package__)
 
 # The time to the next reading, after one with new instances and after one without.
 BUSY_INTERVAL = timedelta(minutes=5)
 IDLE_INTERVAL = timedelta(hours=1)
-# How many nodes are asked at most. With more, their timeouts together could outlast the lease.
+# How many nodes of a cell are asked at most. With more, their timeouts together could outlast the lease.
 MAX_NODES = 3
 
 
@@ -44,7 +46,7 @@ def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: 
     if not is_first and row.usage_due_at is not None and now < row.usage_due_at <= now + IDLE_INTERVAL:
         return
     node_count = MAX_NODES if is_first else 1
-    readings = list(islice(_ask_nodes(inputs, backend, observed), node_count))
+    readings = _read(inputs, backend, observed, node_count)
     new_instances = _record(inputs, readings, is_before_stop=False)
     interval = IDLE_INTERVAL
     if new_instances or is_first:
@@ -64,15 +66,57 @@ def read_before(
     is_last = isinstance(action, RemoveCluster) or (isinstance(action, StopEngine) and running <= set(action.node_ids))
     if is_last and inputs.row.drill_of_id is None:
         # Several nodes are asked, because a follower's counts may lag behind the leader's.
-        _record(inputs, list(_ask_nodes(inputs, backend, observed)), is_before_stop=True)
+        _record(inputs, _read(inputs, backend, observed, MAX_NODES), is_before_stop=True)
 
 
-def _ask_nodes(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> Iterator[Reading]:
-    """Yield the readings of the nodes that respond, the healthy ones first."""
-    nodes = sorted((node for node in observed.nodes if node.responds), key=lambda node: not node.healthy)
+def _read(
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, node_count: int
+) -> list[Reading]:
+    """Return readings of the whole cluster, from this many nodes of each cell.
+
+    There is none unless every cell with data answers. A part would pass for the whole, and end a gap.
+    """
+    desired = inputs.desired
+    if any(node.cells > desired.size.cells for node in observed.nodes):
+        return []
+    if desired.size.cells == 1:
+        return list(islice(_ask_nodes(inputs, backend, observed, FIRST_CELL), node_count))
+    needed = max(len(desired.cells_with_data), count_cells_with_data(desired, observed))
+    by_cell = []
+    for cell in list_cells(desired.size):
+        if readings := list(islice(_ask_nodes(inputs, backend, observed, cell), node_count)):
+            by_cell.append(readings)
+        elif cell <= needed:
+            return []
+    timelines = {reading.timeline for readings in by_cell for reading in readings}
+    return [_add_cells(by_cell)] if len(timelines) == 1 else []
+
+
+def _add_cells(by_cell: list[list[Reading]]) -> Reading:
+    """Add up each cell's highest counts. What the cluster has inherited is known only if each cell knows its part."""
+    counts: Counter[int] = Counter()
+    inherited: Counter[int] = Counter()
+    knows_inherited = True
+    for readings in by_cell:
+        highest: Counter[int] = Counter()
+        for reading in readings:
+            highest |= Counter(reading.counts)
+        counts += highest
+        part = next((reading.inherited for reading in readings if reading.inherited is not None), None)
+        knows_inherited = knows_inherited and part is not None
+        inherited.update(part or {})
+    return Reading(by_cell[0][0].timeline, counts, inherited if knows_inherited else None)
+
+
+def _ask_nodes(
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, cell: int
+) -> Iterator[Reading]:
+    """Yield the readings of a cell's nodes that respond, the healthy ones first."""
+    own = (node for node in observed.nodes if cell_of(inputs.desired.size, node.node_id) == cell)
+    nodes = sorted((node for node in own if node.responds), key=lambda node: not node.healthy)
     for node in nodes[:MAX_NODES]:
         try:
-            usage = backend.read_usage(inputs.row.pk, node.node_id)
+            usage = backend.read_usage(inputs.row.pk, node.node_id, cell)
         except (Temporary, Permanent) as error:
             logger.warning("reading the usage failed: %s", error.message, extra={"cluster_id": inputs.row.pk})
             return

@@ -129,7 +129,7 @@ def _with_known_fault(inputs: read.ReconcileInput, step: StepKind, result: Recon
 
 
 def _has_failed_node(inputs: read.ReconcileInput, source: ObservedCluster) -> bool:
-    if inputs.desired.size.replication_factor == 1:
+    if inputs.desired.size.nodes == 1:
         # Ending the move would not bring back a restarting node any sooner.
         return source.node(0).has_fault
     return not all(source.node(node_id).healthy for node_id in inputs.desired.node_ids)
@@ -405,7 +405,8 @@ class _Steps:
         if reason := target_refusal(row, self.move.target):
             raise MoveFailed(f"The cluster cannot go to “{self.move.target_id}” any more: {reason}.")
         observed = self._keep_running(target)
-        if not all(observed.node(node_id).awaits_backup for node_id in range(target.size.replication_factor)):
+        log_nodes = range(target.size.cells * target.size.replication_factor)
+        if not all(observed.node(node_id).awaits_backup for node_id in log_nodes):
             return observed.waits_for or "The engine is starting."
         if observed.endpoint is None or observed.endpoint.grpc != row.endpoint_grpc:
             raise MoveFailed("The new region would give the cluster another port.")

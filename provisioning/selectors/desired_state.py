@@ -65,6 +65,7 @@ def desired_of(
             heap_mib=row.size.heap_mib,
             disk_mib=row.size.disk_mib,
             cpu_millis=row.size.cpu_millis,
+            cells=row.size.cells,
         ),
         audience=row.audience.value,
         host_name=host_name_of(row),
@@ -73,6 +74,7 @@ def desired_of(
         gateway=Gateway(row.size.gateway),
         manifest=manifest_of(row),
         requires_data=row.requires_data,
+        new_cells=_count_new_cells(row),
         requested_restarts=row.requested_restarts,
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
         message_partitions=row.message_partitions if _has_grown(row) else 0,
@@ -96,6 +98,10 @@ def accepted_token_versions(row: Cluster) -> list[int]:
     """Return the versions of the tokens that the engine accepts, with the current one last."""
     current = row.audience.token_version
     return row.token_versions if row.token_versions[-1:] == [current] else [current]
+
+
+def _count_new_cells(row: Cluster) -> int:
+    return max(0, row.size.cells - row.cells_with_data) if row.requires_data else 0
 
 
 def _has_grown(row: Cluster) -> bool:
@@ -164,7 +170,7 @@ def last_observed(row: Cluster) -> ObservedCluster:
         release=row.release_id,
         responds=running,
         healthy=available,
-        is_single=row.layout.replication_factor == 1,
+        is_single=row.layout.replication_factor == row.layout.cells == 1,
     )
     exists = row.observed_generation > 0
     return ObservedCluster(

@@ -112,7 +112,7 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
     )
     situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
     if situation.operation is OperationKind.CONTINUE:
-        desired = replace(desired, loss_accepted_at=row.loss_accepted_at)
+        desired = replace(desired, loss_accepted_at=row.loss_accepted_at, loss_accepted_cell=row.loss_accepted_cell)
     attempts = Attempts(
         now=annotated.now,
         tried_steps=frozenset(StepKind(kind) for kind in annotated.tried_steps),

@@ -14,6 +14,7 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind
+from provisioning.domain.layouts import backup_numbers
 from provisioning.domain.releases import is_managed
 from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.selectors.backups import surplus_backups
@@ -35,9 +36,7 @@ def request_backup(row: Cluster, reason: BackupReason, number: int | None = None
         number=number or next_backup_number(row),
         reason=reason.value,
         release=release,
-        nodes=row.size.nodes,
-        partitions=row.partitions,
-        replication_factor=row.size.replication_factor,
+        **backup_numbers(row.size, row.partitions),
     )
 
 

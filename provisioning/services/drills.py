@@ -13,6 +13,7 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, Stage, StepKind
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, RestoreFault
 from provisioning.errors import UpgradeFailed
 from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
@@ -69,6 +70,11 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operati
 def _build_copy(backup: Backup) -> Cluster:
     source = backup.cluster
     version = choose_erasing_release(backup, backup.release_id, instead=source.release_id)
+    partitions = backup.partitions
+    if source.size.cells > 1:
+        # The copy has the cluster's current size, so it grows if the backup is from before a resize.
+        partitions = source.size.partitions
+        version = version if supports(version, Feature.CELLS) else source.release_id
     return Cluster(
         organization_id=backup.organization_id,
         # Cluster names are unique per organization. A random name cannot be taken or guessed in advance.
@@ -79,7 +85,7 @@ def _build_copy(backup: Backup) -> Cluster:
         size=source.size,
         channel_id=source.channel_id,
         release=backup.release if version == backup.release_id else Release.objects.get(pk=version),
-        partitions=backup.partitions,
+        partitions=partitions,
         original_partitions=source.message_partitions,
         timeline=1,
         data_source=backup,

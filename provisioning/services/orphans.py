@@ -16,6 +16,7 @@ from common.errors import Conflict, NotFound
 from provisioning import policy
 from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.domain.layouts import backup_numbers
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
@@ -391,6 +392,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
     if Closure.objects.filter(organization=organization).exclude(state=ClosureState.SCHEDULED).exists():
         raise Conflict("Its organization was closed. This orphan can only be deleted.")
     try:
+        size = Size.objects.get(pk=manifest["plan_type"])
         row = Cluster(
             pk=entry.cluster_id,
             organization=organization,
@@ -398,7 +400,9 @@ def _build_cluster(entry: Orphan) -> Cluster:
             stage=manifest["stage"],
             region_id=entry.region_id,
             required_labels=str(manifest.get("labels", "")).split(),
-            size=Size.objects.get(pk=manifest["plan_type"]),
+            size=size,
+            # A manifest does not say whether a new cell has got data since, so none may start empty.
+            cells_with_data=size.cells,
             channel=Channel.objects.get(pk=manifest["channel"]),
             release=Release.objects.get(pk=manifest["release"]),
             partitions=int(manifest["partitions"]),
@@ -475,9 +479,7 @@ def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
         reason=BackupReason.MANUAL.value,
         state=BackupState.FAILED.value,
         release=row.release,
-        nodes=row.size.nodes,
-        partitions=row.partitions,
-        replication_factor=row.size.replication_factor,
+        **backup_numbers(row.size, row.partitions),
         finished_at=Now(),
         error_message="The record of this backup was lost, so the backup may be incomplete.",
     )

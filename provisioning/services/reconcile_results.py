@@ -202,7 +202,7 @@ def _start_of_pause(inputs: read.ReconcileInput) -> datetime:
 
 def _is_failing_over(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
     """Return whether it is too early to report a cluster that does not serve in this observation."""
-    if result.observed is None or not can_fail_over(inputs.desired.size, result.observed):
+    if result.observed is None or not can_fail_over(inputs.desired.size, result.observed, inputs.row.cells_with_data):
         return False
     was_available = is_true(from_json(inputs.row.conditions), ConditionType.AVAILABLE)
     return was_available and inputs.now - _start_of_pause(inputs) < MAX_FAILOVER
@@ -265,6 +265,8 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         fields["observed_generation"] = row.spec_generation
     if observed is not None and observed.endpoint is not None:
         fields |= {"endpoint_grpc": observed.endpoint.grpc, "endpoint_rest": observed.endpoint.rest}
+    if observed is not None:
+        fields["cells_with_data"] = max(row.cells_with_data, planner.count_cells_with_data(inputs.desired, observed))
     if observed is not None and observed.attention is not None:
         fields["attention"] = observed.attention
     is_start = isinstance(result.action, planner.StartEngine) and result.executed
@@ -323,7 +325,10 @@ def _deadline_fields(inputs: read.ReconcileInput, result: ReconcileResult, *, is
         return resizes.final_size_fields(row) | {"rollout_deadline": None}
     fields = resizes.final_size_fields(row) if is_final else {}
     is_resizing = inputs.resize and inputs.desired.lifecycle is Lifecycle.RUNNING
-    needs_deadline = (row.is_rolling_out or is_resizing) and row.rollout_deadline is None
+    # The nodes of many cells cannot all restart within one timeout, so it begins again with each of them.
+    is_next_node = row.size.cells > 1 and result.executed and isinstance(result.action, planner.StopEngine)
+    is_progress = is_next_node and result.observed is not None and planner.is_steady(inputs.desired, result.observed)
+    needs_deadline = (row.is_rolling_out or is_resizing) and (row.rollout_deadline is None or is_progress)
     if needs_deadline and (is_start or _runs_desired_state(inputs, result.observed)):
         fields["rollout_deadline"] = inputs.now + ROLLOUT_TIMEOUT
     return fields

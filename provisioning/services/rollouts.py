@@ -87,7 +87,7 @@ def find_undoable_rollout(row: Cluster) -> Operation | None:
 def _warn_of_discarded_work(row: Cluster, operation: Operation) -> str:
     kind = OperationKind(operation.kind)
     has_restarted = row.rollout_deadline is not None
-    if not has_restarted or not rollback_discards_work(kind, replication_factor=row.size.replication_factor):
+    if not has_restarted or not rollback_discards_work(kind, nodes=row.size.nodes):
         return ""
     if kind is OperationKind.RESTORE_BACKUP:
         return f"The restore is rolled back. {DISCARDED_WORK}"

@@ -189,6 +189,7 @@ def render_size(helm: str, entry: SizeEntry) -> list[Object]:
             entry.heap_mib,
             entry.disk_mib,
             entry.cpu_millis,
+            entry.cells,
         ),
         audience="",
         host_name="",

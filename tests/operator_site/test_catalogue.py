@@ -23,6 +23,7 @@ GOOD = {
     Size: {
         "slug": "new",
         "name": "New",
+        "cells": 1,
         "nodes": 1,
         "partitions": 1,
         "replication_factor": 1,
@@ -48,6 +49,7 @@ GOOD = {
 BAD = {
     Size: {
         "slug": ["Small"],
+        "cells": [0, ""],
         "nodes": [0, 3, ""],
         "partitions": [0, 33],
         "replication_factor": [0, 2, 5],

@@ -18,6 +18,7 @@ from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus, Transfer
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.store_access import StoreAccess
+from provisioning.domain.cells import FIRST_CELL, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (
@@ -52,6 +53,7 @@ class FakeNode:
     is_hung: bool = False
     timeline: int = 0
     is_single: bool = False
+    cells: int = 1
     settings_digest: str = ""
     # It has served with replicas, so it refuses to run alone.
     has_joined: bool = False
@@ -83,6 +85,8 @@ class FakeCluster:
     has_caught_up: bool = False
     # By timeline. One that is absent has neither started nor inherited any instances.
     usage: dict[int, ObservedUsage] = field(default_factory=dict)
+    # By node. It replaces `usage`.
+    node_usage: dict[int, ObservedUsage | None] = field(default_factory=dict)
 
 
 class FakeStoreAccess(StoreAccess):
@@ -149,6 +153,7 @@ class FakeRegion:
     management_failure: str = ""
     archived_ends: list[int] | None = None
     attention: int | None = None
+    has_monitors: bool | None = False
     age_seconds: float = 0.0
     jwks: Mapping[str, Any] | None = None
     region_record: Mapping[str, Any] = field(default_factory=dict)
@@ -188,7 +193,11 @@ class FakeRegion:
             frozen = {"frozen_for": cluster.frozen_for, "is_frozen": True}
             nodes, cluster.awaited = tuple(replace(node, **frozen) if node.running else node for node in nodes), None
         replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
-        has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
+        has_majority = all(
+            sum(node.healthy for node in nodes if node.node_id in log_nodes_of(desired.size, cell)[:replicas])
+            > replicas // 2
+            for cell in desired.cells_with_data
+        )
         observed = replace(
             base,
             exists=True,
@@ -218,6 +227,7 @@ class FakeRegion:
             client_failure=self.client_failure,
             management_failure=self.management_failure,
             attention=self.attention,
+            has_monitors=self.has_monitors,
         )
         return with_loss(observed, desired, cluster.data_loss)
 
@@ -230,6 +240,7 @@ class FakeRegion:
             digest=node.digest,
             release=node.release,
             is_single=node.is_single,
+            cells=node.cells,
             responds=node.running and not node.stopping and not node.is_hung,
             healthy=node.running and node.healthy and not node.is_hung,
             has_desired_data=node.timeline == desired.data.timeline,
@@ -243,21 +254,23 @@ class FakeRegion:
             return TaskState.DONE
         return cluster.restored.get(desired.data.timeline, TaskState.ABSENT)
 
-    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+    def read_usage(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> ObservedUsage | None:
         self._raise("read_usage", self.faults)
         cluster = self.clusters.get(cluster_id, FakeCluster())
         node = cluster.nodes.get(node_id, FakeNode())
+        if node.healthy and node_id in cluster.node_usage:
+            return cluster.node_usage[node_id]
         return cluster.usage.get(node.timeline, ObservedUsage(node.timeline, {}, {})) if node.healthy else None
 
-    def reach_node(self, cluster_id: UUID, node_id: int) -> Any:
+    def reach_node(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> Any:
         return SimpleNamespace(request=lambda *_, **__: None)
 
-    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+    def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         self._raise("read_figures", self.faults)
         node = self.clusters.get(cluster_id, FakeCluster()).nodes.get(node_id, FakeNode())
         return node.figures if node.healthy else NodeFigures(NodeStatus.NO_RESPONSE)
 
-    def read_log(self, cluster_id: UUID, node_id: int) -> list[str]:
+    def read_log(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> list[str]:
         self._raise("read_log", self.faults)
         return [f"2026-01-01 12:00:00 INFO node_seen node={node_id}"]
 
@@ -301,13 +314,14 @@ class FakeRegion:
     def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster) -> None:
         previous = (node.release, node.timeline)
         current = (desired.release.version, desired.data.timeline)
-        keeps_copy = desired.size.replication_factor == 1 or node.timeline != desired.data.timeline
+        keeps_copy = desired.size.nodes == 1 or node.timeline != desired.data.timeline
         if node.previous == current:
             node.previous = None
         elif node.release and previous != current and keeps_copy:
             node.previous = previous
         crashes = self.crash_on_start or self.crashing_release == desired.release.version
-        node.is_single = desired.size.replication_factor == 1
+        node.is_single = desired.size.nodes == 1
+        node.cells = desired.size.cells
         crashes |= node.is_single and node.has_joined
         if node.timeline != desired.data.timeline:
             cluster.blocked = {}

@@ -24,6 +24,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.key_scope import KeyScope
 from provisioning.backends.engine.stores.store import StoreClient, require_store
+from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState
 
 __all__ = ["app"]
@@ -79,10 +80,10 @@ class ConvergedBackend:
             age_seconds=OBSERVED_AGE_SECONDS,
         )
 
-    def read_usage(self, cluster_id: UUID, node_id: int) -> None:
+    def read_usage(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> None:
         """Give no reading, because few reconciliations take one."""
 
-    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+    def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         return NodeFigures(NodeStatus.SERVING)
 
     def read_region_record(self) -> Mapping[str, Any]:

@@ -40,6 +40,9 @@ class BackupSchema(ResponseSchema):
     brokers = serializers.IntegerField(source="row.nodes")
     partitions = serializers.IntegerField(source="row.partitions")
     replication_factor = serializers.IntegerField(source="row.replication_factor")
+    cells = serializers.IntegerField(
+        source="row.cells", help_text="Nodes and partitions are divided equally among the cells."
+    )
     created_at = serializers.DateTimeField(
         source="row.created_at", help_text="The backup contains no changes made after this time."
     )

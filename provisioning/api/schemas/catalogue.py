@@ -74,6 +74,9 @@ class PlanTypeSchema(ResponseSchema):
         source="row.partitions", help_text="A resize can add partitions, but not remove any."
     )
     replication_factor = serializers.IntegerField(source="row.replication_factor")
+    cells = serializers.IntegerField(
+        source="row.cells", help_text="Nodes and partitions are divided equally among the cells."
+    )
     memory_mib = serializers.IntegerField(source="row.memory_mib")
     disk_mib = serializers.IntegerField(source="row.disk_mib")
     cpu_millis = serializers.IntegerField(source="row.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")

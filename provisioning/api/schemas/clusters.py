@@ -46,6 +46,9 @@ class SizeSchema(ResponseSchema):
     brokers = serializers.IntegerField(source="size.nodes")
     partitions = serializers.IntegerField()
     replication_factor = serializers.IntegerField(source="size.replication_factor")
+    cells = serializers.IntegerField(
+        source="size.cells", help_text="Nodes and partitions are divided equally among the cells."
+    )
     memory_mib = serializers.IntegerField(source="size.memory_mib")
     disk_mib = serializers.IntegerField(source="size.disk_mib")
     cpu_millis = serializers.IntegerField(source="size.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
-from provisioning.backends.engine.node import NodeReport, NodeStatus, Transfer
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, Transfer
+from provisioning.domain.cells import FIRST_CELL, cell_of, count_cells, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.history_losses import HistoryState
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster, DesiredSize, ObservedCluster, TaskState
 
@@ -15,6 +17,18 @@ from provisioning.domain.spec import DesiredCluster, DesiredSize, ObservedCluste
 BACKUP_NODE = 0
 # A download that has not begun must be requested while others run.
 _DOWNLOAD_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
+# The first of these that any cell reports is the cluster's. Without a cell's answer, the history may not be complete.
+_HISTORY_ORDER = (
+    HistoryState.PAUSED,
+    HistoryState.LOST,
+    HistoryState.DELETED_EARLY,
+    HistoryState.UNKNOWN,
+    HistoryState.KEPT,
+)
+_HELD_BY_MONITORS = "The new cells take no work while the cluster has monitors. Delete the monitors."
+_CUT_OFF = with_note(
+    "It cannot reach all other cells. If that lasts, an operator must act.", "Check the network between the cells."
+)
 _MESSAGE_RANKS = {
     **{status.message: -1 for status in NodeStatus if status.is_fault},
     NodeStatus.LOG_LOST_RECORDS.message: -2,
@@ -27,12 +41,68 @@ def least_advanced(downloads: Iterable[Transfer]) -> Transfer:
     return min(downloads, key=lambda download: _DOWNLOAD_ORDER.index(download.state), default=Transfer())
 
 
-def choose_attention(reported: Iterable[int | None]) -> int | None:
-    """Return the latest alert that any node knows of, or None if no node has heard from a view."""
-    return max((attention for attention in reported if attention is not None), default=None)
+def with_health(
+    observed: ObservedCluster, desired: DesiredCluster, reports: Mapping[int, NodeReport]
+) -> ObservedCluster:
+    """Return the observed state with what the nodes that take clients say about the partitions.
+
+    The cluster is available if each cell with data has a node that sees all its leaders, and reaches the other cells.
+    """
+    size = desired.size
+    cell_partitions = size.partitions // size.cells
+    open_partitions = max((report.open_partitions for report in reports.values()), default=0)
+    needed = set(list_cells(size)[: max(len(desired.cells_with_data), count_cells(size, open_partitions))])
+    serving = {node_id for node_id, report in reports.items() if report.has_all_leaders(cell_partitions)}
+    down = needed - {cell_of(size, node_id) for node_id in serving}
+    cut_off = {node_id for node_id in serving if (needed - down).intersection(reports[node_id].unreachable_cells)}
+    healthy = (max((it.healthy_partitions for it in _of_cell(size, cell, reports)), default=0) for cell in needed)
+    waits_for = observed.waits_for or choose_message(size, ((node_id, _CUT_OFF) for node_id in sorted(cut_off)))
+    if down and down != needed:
+        waits_for = f"Cell {min(down)} is not serving. {waits_for}".strip()
+    return replace(
+        observed,
+        nodes=tuple(replace(node, healthy=False) if node.node_id in cut_off else node for node in observed.nodes),
+        available=needed <= {cell_of(size, node_id) for node_id in serving - cut_off},
+        healthy_partitions=sum(min(count, cell_partitions) for count in healthy),
+        open_partitions=open_partitions,
+        waits_for=waits_for,
+    )
 
 
-def choose_history(reported: Iterable[tuple[str, str]]) -> tuple[str, str]:
+def with_reports(
+    observed: ObservedCluster, desired: DesiredCluster, reports: Mapping[int, NodeReport]
+) -> ObservedCluster:
+    """Return the observed state with what the nodes say about the archive, the backups, the history and the alerts."""
+    # The first cell's view has the alerts of all cells, and the monitors.
+    first = _of_cell(desired.size, FIRST_CELL, reports)
+    has_monitors = max((it.has_monitors for it in first if it.has_monitors is not None), default=None)
+    return replace(
+        observed,
+        archive_failure=max((report.archive_failure for report in reports.values()), default=""),
+        damaged_backups=tuple(found for report in reports.values() for found in report.damaged_backups),
+        history=_find_worst_history(desired, reports),
+        attention=max((it.attention for it in first if it.attention is not None), default=None),
+        has_monitors=has_monitors,
+        waits_for=observed.waits_for or (_HELD_BY_MONITORS if has_monitors and desired.size.cells > 1 else ""),
+    )
+
+
+def _of_cell(size: DesiredSize, cell: int, reports: Mapping[int, NodeReport]) -> list[NodeReport]:
+    return [report for node_id, report in reports.items() if cell_of(size, node_id) == cell]
+
+
+def _find_worst_history(desired: DesiredCluster, reports: Mapping[int, NodeReport]) -> tuple[str, str]:
+    histories = {
+        cell: _choose_history(report.history for report in _of_cell(desired.size, cell, reports))
+        for cell in desired.cells_with_data
+    }
+    if desired.size.cells == 1:
+        return histories[FIRST_CELL]
+    worst = min((HistoryState(state) for state, _ in histories.values()), key=_HISTORY_ORDER.index)
+    return worst, " ".join(f"Cell {cell}: {message}" for cell, (_, message) in histories.items() if message)
+
+
+def _choose_history(reported: Iterable[tuple[str, str]]) -> tuple[str, str]:
     """Return what the active view says about the history. While two are active, one with a message counts."""
     known = [(state, message) for state, message in reported if state != HistoryState.UNKNOWN]
     return max(known, key=lambda entry: entry[1], default=(HistoryState.UNKNOWN, ""))
@@ -48,12 +118,38 @@ def with_view_warning(release: str, node_id: int, message: str) -> str:
     )
 
 
-def is_majority_damaged(size: DesiredSize, damaged_node_ids: Iterable[int]) -> bool:
-    """Return whether most copies of the log are unreadable. Fewer are replaced from the others, without a backup."""
-    return sum(node_id < size.replication_factor for node_id in damaged_node_ids) > size.replication_factor // 2
+def with_damage(observed: ObservedCluster, size: DesiredSize, damaged_node_ids: Collection[int]) -> ObservedCluster:
+    """Return the observed state with the cells that cannot start."""
+    cells = find_damaged_cells(size, damaged_node_ids)
+    if not cells:
+        return observed
+    message = f"Cell {cells[0]}: {DAMAGE_MESSAGE}" if size.cells > 1 else DAMAGE_MESSAGE
+    return replace(observed, damage=message, damaged_cells=cells)
 
 
-def choose_loss(reports: Iterable[NodeReport]) -> DataLoss | None:
+def find_damaged_cells(size: DesiredSize, damaged_node_ids: Collection[int]) -> tuple[int, ...]:
+    """Return the cells in which most copies of the log are unreadable. Fewer are replaced from the others."""
+    return tuple(
+        cell
+        for cell in list_cells(size)
+        if sum(node_id in damaged_node_ids for node_id in log_nodes_of(size, cell)) > size.replication_factor // 2
+    )
+
+
+def choose_loss(
+    desired: DesiredCluster, reports: Mapping[int, NodeReport], lost_folders: Iterable[DataLoss] = ()
+) -> DataLoss | None:
+    """Return one cell's lost majority: that of the cell about which an operator has decided, or else the first."""
+    losses = {loss.cell: loss for loss in lost_folders}
+    for cell in list_cells(desired.size):
+        if cell not in losses and (loss := _find_reported_loss(_of_cell(desired.size, cell, reports))):
+            losses[cell] = replace(loss, cell=cell)
+    if not losses:
+        return None
+    return losses.get(desired.loss_accepted_cell) or losses[min(losses)]
+
+
+def _find_reported_loss(reports: Iterable[NodeReport]) -> DataLoss | None:
     """Return the loss as the best informed node reports it. It has a next node only once all that respond agree."""
     reported = [report.data_loss for report in reports if report.status is not NodeStatus.NO_RESPONSE]
     losses = [loss for loss in reported if loss is not None]
@@ -68,7 +164,9 @@ def with_loss(observed: ObservedCluster, desired: DesiredCluster, loss: DataLoss
     """Return the observed state with a lost majority, if there is one. It overrides whatever other nodes report."""
     if loss is None:
         return observed
-    message = loss.explain(desired.loss_accepted_at)
+    message = loss.explain(desired.decision_about(loss))
+    if desired.size.cells > 1:
+        message = f"Cell {loss.cell} has stopped. {message}"
     return replace(observed, data_loss=loss, available=False, healthy_partitions=0, waits_for=message)
 
 
@@ -82,4 +180,4 @@ def choose_message(size: DesiredSize, messages: Iterable[tuple[int, str]]) -> st
     if not found:
         return ""
     node_id, message = min(found, key=lambda entry: _MESSAGE_RANKS.get(entry[1], 0))
-    return f"Node {node_id}: {message}" if size.replication_factor > 1 else message
+    return f"Node {node_id}: {message}" if size.nodes > 1 else message

@@ -181,11 +181,11 @@ class NodeReport:
 
     Attributes:
         keeps_previous: it keeps rollback data from a restore or an upgrade.
-        healthy_partitions: how many partitions accept commands, as far as this node can see.
+        healthy_partitions: how many of its cell's partitions accept commands, as far as this node can see.
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
         attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
-        history, damaged_backups: as in `ObservedCluster`.
-        partitions, open_partitions: how many it runs, and how many of them take instances; 0 if it does not say.
+        history, damaged_backups, has_monitors: as in `ObservedCluster`.
+        partitions, open_partitions: how many it runs, and how many take instances in all cells; 0 if unknown.
         has_caught_up: as in `ObservedNode`.
         sealed_for, is_sealed: `frozen_for` and `is_frozen` of `ObservedNode`. These fields keep the spelling of the
             node's status, because a local region saves reports under the names of their fields.
@@ -206,6 +206,8 @@ class NodeReport:
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
     data_loss: DataLoss | None = None
+    unreachable_cells: tuple[int, ...] = ()
+    has_monitors: bool | None = None
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
@@ -271,6 +273,8 @@ class Node:
                 history=read_history(body),
                 damaged_backups=read_damaged_backups(body),
                 data_loss=DataLoss.from_json(body["data_loss"]) if body.get("data_loss") else None,
+                has_monitors=None if body.get("has_monitors") is None else body["has_monitors"] is True,
+                unreachable_cells=tuple(map(int, body.get("unreachable_cells", ()))),
             )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)

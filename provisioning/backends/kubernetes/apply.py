@@ -28,13 +28,13 @@ from provisioning.backends.kubernetes.objects.kinds import (
     secret_entry,
 )
 from provisioning.backends.kubernetes.objects.names import (
-    ENGINE,
     KEYS_DIGEST,
     MANAGED_BY,
     MANAGER,
     STARTS,
     TLS,
     TOKEN_KEYS,
+    cell_in,
     namespace_of,
     selector_of,
 )
@@ -150,11 +150,13 @@ def apply_stateful_set(api: Api, fenced: FencedNamespace, stateful_set: Object) 
             api, fenced, _with_metadata(stateful_set, **({"resourceVersion": version} if version else {}))
         )
 
-    return retry_on_conflict(api, fenced, str(meta(stateful_set).get("resourceVersion", "")), write)
+    return retry_on_conflict(api, fenced, stateful_set, write)
 
 
-def retry_on_conflict(api: Api, fenced: FencedNamespace, version: str, write: Callable[[str], _Result]) -> _Result:
-    """Write the StatefulSet at a version, and retry on conflict unless a newer reconciliation has taken over.
+def retry_on_conflict(
+    api: Api, fenced: FencedNamespace, stateful_set: Object, write: Callable[[str], _Result]
+) -> _Result:
+    """Write a StatefulSet at its version, and retry on conflict unless a newer reconciliation has taken over.
 
     Kubernetes' own status updates change the version often. After a conflict, the StatefulSet is read first and the
     fence second. The order matters: a newer reconciliation raises the fencing token, then reads, then writes.
@@ -163,11 +165,12 @@ def retry_on_conflict(api: Api, fenced: FencedNamespace, version: str, write: Ca
         Fenced: a newer reconciliation has taken over.
         Temporary: every attempt hit a conflict.
     """
+    name, version = name_in(stateful_set), str(meta(stateful_set).get("resourceVersion", ""))
     for _ in range(ATTEMPTS):
         try:
             return write(version)
         except ObjectChanged:
-            version = str(meta(api.get(STATEFUL_SET, fenced.namespace, ENGINE) or {}).get("resourceVersion", ""))
+            version = str(meta(api.get(STATEFUL_SET, fenced.namespace, name) or {}).get("resourceVersion", ""))
             require_held(api, fenced)
     raise Temporary("The engine's StatefulSet keeps changing.", retry_after_seconds=1.0)
 
@@ -207,7 +210,7 @@ def prune(
 
 def _finalize_object(rendered: Object, workload: Workload, starts: int) -> Object:
     if rendered["kind"] == STATEFUL_SET.name:
-        return _finalize_stateful_set(rendered, workload, starts)
+        return _finalize_stateful_set(rendered, workload.of_cell(cell_in(rendered)), starts)
     if rendered["kind"] == "ConfigMap" and name_in(rendered) == TOKEN_KEYS:
         return _with_metadata(rendered, annotations={KEYS_DIGEST: system.digest_of(str(rendered["data"]["certs"]))})
     return rendered

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
-from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any
 from uuid import UUID
@@ -21,42 +20,33 @@ from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
-from provisioning.backends.kubernetes import apply, copies, fence, reservation, system
+from provisioning.backends.kubernetes import apply, fence, reservation, system
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.checks.data_checks import require_safe_restart, require_safe_start
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.connection import connect
-from provisioning.backends.kubernetes.client.errors import ObjectChanged
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
 from provisioning.backends.kubernetes.client.throttle import Throttle
 from provisioning.backends.kubernetes.client.watch import ALWAYS_WATCHED, KubernetesWatch
-from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
-from provisioning.backends.kubernetes.namespaces import extra_metadata
-from provisioning.backends.kubernetes.objects.drift import key_of
 from provisioning.backends.kubernetes.objects.kinds import (
     CLAIM,
     NAMESPACE,
     POD,
-    SECRET,
     STATEFUL_SET,
-    Object,
     kinds_in,
     meta,
     name_in,
     unused_kinds_in,
 )
-from provisioning.backends.kubernetes.objects.manifest import encode_manifest
 from provisioning.backends.kubernetes.objects.names import (
-    CLUSTER_SECRET,
-    ENGINE,
     FORMER_STOPPED,
-    MANIFEST,
     REMOVING,
     RESERVED,
+    cell_in,
     namespace_of,
     pod_of,
 )
@@ -68,7 +58,9 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
 from provisioning.backends.kubernetes.volumes import VolumeGrowth
 from provisioning.backends.kubernetes.workload import Workload, read_workload
+from provisioning.backends.kubernetes.writer import ClusterWriter, desired_annotations, require_not_terminating
 from provisioning.domain import layouts
+from provisioning.domain.cells import FIRST_CELL, cell_of
 from provisioning.domain.former import FormerHook
 from provisioning.domain.spec import (
     BackupRef,
@@ -89,6 +81,9 @@ class KubernetesBackend:
         self._repair_limit = RepairLimit()
         self._keys = system.TokenKeys(self._api)
         self.store_access = KubernetesStoreAccess(self._api, settings)
+        self._writer = ClusterWriter(
+            self._api, settings, self.store_access, lambda: self._charts, lambda: self._authority
+        )
         self.probes = KubernetesProbes(self._api, settings, lambda: self._charts)
         self.former = FormerHook.KUBERNETES_ENGINES(self._api)
 
@@ -109,32 +104,32 @@ class KubernetesBackend:
         """
         return self._observer.observe(desired)
 
-    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+    def read_usage(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> ObservedUsage | None:
         """See `ClusterBackend`. Takes one request, and two for a release before 1.5.0."""
         namespace = namespace_of(cluster_id)
 
         def find_timeline() -> int | None:
             # The documented role may list pods, but not get one.
-            pods = self._api.find(POD, namespace, fields=f"metadata.name={pod_of(node_id)}").items
+            pods = self._api.find(POD, namespace, fields=f"metadata.name={pod_of(node_id, cell)}").items
             return Pod(pods[0]).timeline if pods else None
 
-        return read_usage(PodProxyClient(self._api, namespace, node_id), find_timeline)
+        return read_usage(PodProxyClient(self._api, namespace, node_id, cell), find_timeline)
 
     def check_configuration(self) -> list[str]:
         """Return warnings about the region's values; raise `Permanent` if engines cannot start or be managed."""
         return [*self.probes.check_values(), *self.probes.check_running_engines()]
 
-    def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
+    def reach_node(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeClient:
         """See `ClusterBackend`."""
-        return PodProxyClient(self._api, namespace_of(cluster_id), node_id)
+        return PodProxyClient(self._api, namespace_of(cluster_id), node_id, cell)
 
-    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+    def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         """See `ClusterBackend`. Takes one request."""
-        return read_figures(self.reach_node(cluster_id, node_id))
+        return read_figures(self.reach_node(cluster_id, node_id, cell))
 
-    def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
+    def read_log(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> Sequence[str]:
         """See `ClusterBackend`. Takes two requests. A log goes with its pod."""
-        read = partial(self._api.read_log, namespace_of(cluster_id), pod_of(node_id))
+        read = partial(self._api.read_log, namespace_of(cluster_id), pod_of(node_id, cell))
         return build_excerpt(read(is_previous=True), read(is_previous=False))
 
     def installed_releases(self) -> None:
@@ -170,19 +165,21 @@ class KubernetesBackend:
         pod = next((pod for node_id, pod in placed.items() if node_id in node_ids), Pod({}))
         rendered = self._charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
         added = max(0, desired.size.nodes - len(placed)) if grows else 0
-        replacement = reservation.Replacement(pod, {obj["kind"]: obj for obj in rendered}, added)
+        sets = {cell_in(obj): obj for obj in rendered if obj["kind"] == STATEFUL_SET.name}
+        by_kind = {obj["kind"]: obj for obj in rendered} | {STATEFUL_SET.name: sets[cell_in(pod.raw)]}
+        replacement = reservation.Replacement(pod, by_kind, added, sets[desired.size.cells])
         if replacement.needs_placeholder:
             fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: "true"})
             if fenced and (waits_for := reservation.reserve(self._api, fenced, replacement)):
                 return waits_for
         # Last, because it cannot be undone.
         if (volumes := VolumeGrowth(self._api, desired, workload, rendered)).small_claims:
-            volumes.expand(self._acquire(desired, fencing_token))
+            volumes.expand(self._writer.acquire(desired, fencing_token))
         return ""
 
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
-        reservation.delete_placeholders(self._api, self._acquire(desired, fencing_token))
+        reservation.delete_placeholders(self._api, self._writer.acquire(desired, fencing_token))
         fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: None})
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -197,17 +194,17 @@ class KubernetesBackend:
         """
         # Check first, so that a refusal does not leave an empty namespace behind.
         self.check_move(desired)
-        fenced = self._acquire_or_create(desired, fencing_token)
+        fenced = self._writer.acquire_or_create(desired, fencing_token)
         needed = max(nodes, default=0) + 1
         if fenced.is_new:
-            self._apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
+            self._writer.apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
             return
         workload = read_workload(self._api, desired.cluster_id)
         require_safe_start(desired, workload)
         is_start = not workload.replicas
         replicas = max(workload.replicas_to_keep(desired), needed)
         starts = max(workload.starts + is_start, 1)
-        finalized = self._apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
+        finalized = self._writer.apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
         if workload.stateful_set is None and FORMER_STOPPED in fenced.annotations:
             apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
@@ -218,64 +215,57 @@ class KubernetesBackend:
         self._repair_limit.run(desired.cluster_id, lambda: self._repair(desired, fencing_token))
 
     def _repair(self, desired: DesiredCluster, fencing_token: int) -> None:
-        fenced = self._acquire_and_label(desired, fencing_token)
+        fenced = self._writer.acquire_and_label(desired, fencing_token)
         if fenced is None:
             fence.require_not_deleted(self._api, desired.cluster_id, fencing_token)
             return
-        _require_not_terminating(fenced)
+        require_not_terminating(fenced)
         workload = read_workload(self._api, desired.cluster_id)
         if workload.is_stopped:
             # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
             return
         if workload.has_unrecorded_data(desired):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.
-            stateful_set = self._charts.render_stateful_set(workload.render_input(desired))
-            apply.apply_objects(self._api, fenced, apply.finalize([stateful_set], workload, starts=workload.starts))
+            sets = self._charts.render_stateful_sets(workload.render_input(desired))
+            apply.apply_objects(self._api, fenced, apply.finalize(sets, workload, starts=workload.starts))
             return
-        finalized = self._apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+        finalized = self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
         apply.prune(self._api, fenced, kinds_in(self._settings.values), finalized)
         apply.prune(self._api, fenced, unused_kinds_in(self._settings.values), finalized, skip_unavailable=True)
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """See `ClusterBackend`. Scales the StatefulSet to zero, unless the other nodes can keep serving.
+        """See `ClusterBackend`. Scales the StatefulSets to zero, unless the other nodes can keep serving.
 
         In that case it deletes these pods, and the StatefulSet replaces them at once with the desired configuration.
 
         The kubelet kills a pod that does not exit in time. A pod on an unreachable machine is not force deleted: two
         engines on one volume would be worse than none.
         """
-        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, desired_annotations(desired))
         node_ids = frozenset(nodes)
         if fenced is None or not node_ids:
             return
-
-        def scale_down(version: str) -> None:
-            change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": 0}}
-            self._api.merge(STATEFUL_SET, fenced.namespace, ENGINE, change)
-
         workload = read_workload(self._api, desired.cluster_id)
         named = [pod for node_id, pod in workload.staying_pods.items() if node_id in node_ids]
         if _is_rolling_stop(desired, workload, node_ids):
             if named:
-                self._apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
-                self._delete_pods(fenced, named)
-        elif workload.replicas:
-            apply.retry_on_conflict(self._api, fenced, workload.version, scale_down)
-        elif workload.stateful_set is None:
-            # The StatefulSet was deleted manually, so nothing else would stop the pods.
-            self._delete_pods(fenced, workload.pods.values())
+                self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
+                self._writer.delete_pods(fenced, named)
+        else:
+            for cell in workload.cells:
+                self._writer.stop_cell(fenced, cell)
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Desired nodes are left alone. A deleted claim stays until its pod is gone."""
         surplus = set(nodes) - set(desired.node_ids)
-        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
+        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, desired_annotations(desired))
         if fenced is None or not surplus:
             return
         workload = read_workload(self._api, desired.cluster_id)
         if workload.replicas > desired.size.nodes:
-            self._apply_all(desired, fenced, workload, starts=workload.starts, replicas=desired.size.nodes)
+            self._writer.apply_all(desired, fenced, workload, starts=workload.starts, replicas=desired.size.nodes)
         elif workload.stateful_set is None:
-            self._delete_pods(fenced, [pod for node_id, pod in workload.pods.items() if node_id in surplus])
+            self._writer.delete_pods(fenced, [pod for node_id, pod in workload.pods.items() if node_id in surplus])
         for node_id, claim in workload.node_claims.items():
             if node_id in surplus and not meta(claim).get("deletionTimestamp"):
                 fence.require_held(self._api, fenced)
@@ -290,7 +280,7 @@ class KubernetesBackend:
         """
         assert desired.backup is not None
         self.store_access.require_usable(desired.release.version)
-        self._node(self._acquire(desired, fencing_token), BACKUP_NODE).back_up(desired.backup)
+        self._node(desired, self._writer.acquire(desired, fencing_token), BACKUP_NODE).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. Raises the same errors as `back_up`.
@@ -299,34 +289,36 @@ class KubernetesBackend:
         replaced.
         """
         self.store_access.require_usable(desired.release.version)
-        fenced = self._acquire(desired, fencing_token)
+        fenced = self._writer.acquire(desired, fencing_token)
         workload = read_workload(self._api, desired.cluster_id)
         for node_id, pod in workload.running_pods.items():
             if not pod.has_data(desired.data):
                 # A node that is not serving may refuse. It then fetches the backup when it is restarted.
                 with nullcontext() if pod.is_ready else suppress(Temporary):
-                    self._node(fenced, node_id).restore(desired.data)
+                    self._node(desired, fenced, node_id).restore(desired.data)
         pods = workload.live_pods.values()
         if failed := [
             pod for pod in pods if pod.has_data(desired.data) and find_restore_failure(pod.exit_status, desired)
         ]:
             # The store's settings may have been corrected, and the kubelet would wait for up to five minutes.
-            self._apply_all(desired, fenced, workload, starts=workload.starts + sum(pod.restarts + 1 for pod in failed))
-            self._delete_pods(fenced, failed)
+            self._writer.apply_all(
+                desired, fenced, workload, starts=workload.starts + sum(pod.restarts + 1 for pod in failed)
+            )
+            self._writer.delete_pods(fenced, failed)
 
     def set_freeze(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
-        self._node(self._acquire(desired, fencing_token), node_id).set_freeze(desired.placement, number)
+        self._node(desired, self._writer.acquire(desired, fencing_token), node_id).set_freeze(desired.placement, number)
 
     def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`. The kubelet starts the node again."""
-        self._node(self._acquire(desired, fencing_token), node_id).continue_after_loss()
+        self._node(desired, self._writer.acquire(desired, fencing_token), node_id).continue_after_loss()
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
-        fenced = self._acquire(desired, fencing_token)
+        fenced = self._writer.acquire(desired, fencing_token)
         for node_id in desired.node_ids:
-            self._node(fenced, node_id).delete_previous()
+            self._node(desired, fenced, node_id).delete_previous()
 
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """See `ClusterBackend`. Deletes the namespace with all its contents, and never strips finalizers.
@@ -403,85 +395,8 @@ class KubernetesBackend:
     def _authority(self) -> Authority:
         return load_authority(self._settings.ca_cert, self._settings.ca_key)
 
-    def _node(self, fenced: FencedNamespace, node_id: int) -> Node:
-        return Node(PodProxyClient(self._api, fenced.namespace, node_id))
-
-    def _apply_all(
-        self,
-        desired: DesiredCluster,
-        fenced: FencedNamespace,
-        workload: Workload,
-        *,
-        starts: int,
-        replicas: int | None = None,
-    ) -> tuple[Object, ...]:
-        """Apply all objects of a running cluster, and return them. By default the number of pods stays the same.
-
-        Raises:
-            Permanent: the cluster secret is lost. All other objects have been applied.
-        """
-        secrets = apply.ensure_secrets(self._api, fenced, desired, self._authority)
-        secrets = replace(secrets, store_key=self.store_access.prepare_apply(fenced, desired.release.version))
-        is_replicated = desired.size.replication_factor > 1
-        if is_replicated:
-            secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self._api, fenced, workload))
-        rendered = self._charts.render(workload.render_input(desired, replicas), secrets)
-        copied = copies.read_copies(self._api, self._settings, desired.cluster_id, rendered)
-        volumes = VolumeGrowth(self._api, desired, workload, rendered)
-        is_expanded = volumes.expand(fenced)
-        copies.delete_retyped(self._api, desired.cluster_id, copied)
-        finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
-        if RESERVED in fenced.annotations:
-            reservation.delete_placeholders(self._api, fenced)
-        if is_replicated and not secrets.cluster_secret:
-            others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
-            apply.apply_objects(self._api, fenced, others)
-            raise lost_secret_error()
-        if is_expanded:
-            finalized = tuple(
-                volumes.renew_template(fenced, obj) if obj["kind"] == STATEFUL_SET.name else obj for obj in finalized
-            )
-        apply.apply_objects(self._api, fenced, finalized)
-        return finalized
-
-    def _delete_pods(self, fenced: FencedNamespace, pods: Iterable[Pod]) -> None:
-        for pod in pods:
-            fence.require_held(self._api, fenced)
-            self._api.delete(POD, fenced.namespace, name_in(pod.raw), uid=pod.uid)
-
-    def _acquire(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
-        fenced = fence.acquire(self._api, desired.cluster_id, fencing_token, _desired_annotations(desired))
-        if fenced is None:
-            fence.require_not_deleted(self._api, desired.cluster_id, fencing_token)
-            raise Temporary("The cluster does not exist in the region.", internal=namespace_of(desired.cluster_id))
-        return fenced
-
-    def _acquire_and_label(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace | None:
-        """Acquire the namespace, if it exists, and restore the labels and annotations from the region's values."""
-        extra = extra_metadata(self._settings.values, desired.cluster_id)
-        annotations = {**extra["annotations"], **_desired_annotations(desired)}
-        return fence.acquire(self._api, desired.cluster_id, fencing_token, annotations, extra_labels=extra["labels"])
-
-    def _acquire_or_create(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
-        fenced = self._acquire_and_label(desired, fencing_token)
-        if fenced is None:
-            extra = extra_metadata(self._settings.values, desired.cluster_id)
-            try:
-                fenced = fence.create_namespace(self._api, desired, fencing_token, extra)
-            except ObjectChanged:
-                fenced = self._acquire(desired, fencing_token)
-        _require_not_terminating(fenced)
-        return fenced
-
-
-def _desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:
-    """Return the namespace annotations of a cluster that should exist. They clear any deletion marker."""
-    return {MANIFEST: encode_manifest(desired), REMOVING: None}
-
-
-def _require_not_terminating(fenced: FencedNamespace) -> None:
-    if fenced.is_terminating:
-        raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)
+    def _node(self, desired: DesiredCluster, fenced: FencedNamespace, node_id: int) -> Node:
+        return Node(PodProxyClient(self._api, fenced.namespace, node_id, cell_of(desired.size, node_id)))
 
 
 def _is_rolling_stop(desired: DesiredCluster, workload: Workload, node_ids: frozenset[int]) -> bool:

@@ -79,7 +79,7 @@ class RenderInput:
     """Everything that a cluster's objects are rendered from, except its secrets.
 
     Attributes:
-        replicas: the number of pods to run.
+        replicas: the number of pods to run. They fill one cell after another.
         retained_mib: the sizes of a former engine's claims, which the quota must allow for.
         requires_data: treat an empty volume as data loss.
         in_use: the chart's `quota.inUse`: the largest resources of the existing pods and volumes.
@@ -110,10 +110,10 @@ class Charts:
         substitutions = self._substitutions(inputs.desired, secrets)
         return tuple(_substitute(obj, substitutions) for obj in self._render_cached(inputs))
 
-    def render_stateful_set(self, inputs: RenderInput) -> Object:
-        """Return only the StatefulSet, which contains no certificate or key."""
+    def render_stateful_sets(self, inputs: RenderInput) -> list[Object]:
+        """Return only the cells' StatefulSets, which contain no certificate or key."""
         rendered = self.render(inputs, ClusterSecrets(KeyPair(b"", b""), ""))
-        return next(obj for obj in rendered if obj["kind"] == STATEFUL_SET.name)
+        return [obj for obj in rendered if obj["kind"] == STATEFUL_SET.name]
 
     def render_placeholders(self, inputs: RenderInput) -> tuple[Object, ...]:
         """Return the objects with their placeholders, for callers that need no cluster-specific values."""
@@ -151,7 +151,7 @@ class Charts:
         fixed: dict[str, Any] = {
             "size": {
                 # The quota follows the pods, so that a new number of nodes is no drift before the planner acts on it.
-                "brokers": max(inputs.replicas, desired.size.replication_factor),
+                "brokers": max(inputs.replicas, desired.size.cells * desired.size.replication_factor),
                 "partitions": desired.size.partitions,
                 "replicationFactor": desired.size.replication_factor,
             },
@@ -163,9 +163,12 @@ class Charts:
         }
         if desired.message_partitions:
             fixed["size"]["messagePartitions"] = desired.message_partitions
+        if desired.size.cells > 1:
+            fixed["size"]["cells"] = desired.size.cells
+            fixed["newCells"] = desired.size.cells - len(desired.cells_with_data)
         # It affects only a first node that still has a single node's data.
-        is_replicated = desired.size.replication_factor > 1
-        if inputs.requires_data and is_replicated and supports(desired.release.version, Feature.GROWTH):
+        may_convert = desired.size.replication_factor > 1 and desired.size.cells == 1
+        if inputs.requires_data and may_convert and supports(desired.release.version, Feature.GROWTH):
             fixed["fromSingleNode"] = True
         if desired.console_url and supports(desired.release.version, Feature.ALERT_CHANNELS):
             fixed["consoleUrl"] = desired.console_url.replace(str(desired.cluster_id), CLUSTER_ID)

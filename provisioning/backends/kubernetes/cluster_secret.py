@@ -1,4 +1,4 @@
-"""The secret that the nodes of a replicated cluster share. It exists only in the cluster's namespace."""
+"""The secret that the nodes of a cluster share. It exists only in the cluster's namespace."""
 
 from __future__ import annotations
 

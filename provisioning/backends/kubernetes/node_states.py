@@ -9,6 +9,7 @@ from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, NodeReport, NodeStatus, Transfer
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
+from provisioning.backends.kubernetes.objects.names import cell_in
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.spec import DesiredCluster, TaskState
@@ -39,7 +40,8 @@ def query_nodes(api: Api, namespace: str, desired: DesiredCluster, workload: Wor
     pods = workload.running_pods
 
     def query(node_id: int) -> NodeState:
-        return _query_node(PodProxyClient(api, namespace, node_id), desired, pods[node_id])
+        pod = pods[node_id]
+        return _query_node(PodProxyClient(api, namespace, node_id, cell_in(pod.raw)), desired, pod)
 
     if len(pods) <= 1:
         return {node_id: query(node_id) for node_id in pods}

@@ -8,17 +8,17 @@ from datetime import UTC, datetime
 
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
-    choose_attention,
-    choose_history,
     choose_loss,
     choose_message,
-    is_majority_damaged,
+    find_damaged_cells,
     least_advanced,
+    with_damage,
+    with_health,
     with_loss,
+    with_reports,
     with_view_warning,
 )
 from provisioning.backends.engine.node import (
-    DAMAGE_MESSAGE,
     DAMAGED_EXIT,
     NodeReport,
     NodeStatus,
@@ -32,6 +32,7 @@ from provisioning.backends.kubernetes.objects.names import RESERVED
 from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import (
     DesiredCluster,
@@ -111,7 +112,6 @@ class Observation:
         download = self._download
         backup, backup_detail = self._state(BACKUP_NODE).backup
         exits = [(node_id, pod.explain_termination()) for node_id, pod in pods.items()]
-        reports, partitions = list(self._list_reports_for_clients()), self._desired.size.partitions
         observed = replace(
             absent,
             exists=True,
@@ -119,9 +119,6 @@ class Observation:
             drift=self._objects.drift,
             may_lack_isolation=self._objects.may_lack_isolation,
             management_failure=self._explain_unreachable_port(),
-            available=any(report.has_all_leaders(partitions) for report in reports),
-            healthy_partitions=min(max((report.healthy_partitions for report in reports), default=0), partitions),
-            open_partitions=max((report.open_partitions for report in reports), default=0),
             data=download.state,
             data_detail=download.message,
             restore_fault=download.fault,
@@ -130,22 +127,24 @@ class Observation:
             keeps_previous=self._keeps_previous,
             has_outdated_settings=any(map(self._has_outdated_settings, self._pods.values())),
             has_reservation=RESERVED in annotations_in(self._objects.namespace),
-            damage=DAMAGE_MESSAGE if self._is_damaged else "",
-            archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
-            history=choose_history(state.report.history for state in self._objects.nodes.values()),
-            damaged_backups=tuple(it for state in self._objects.nodes.values() for it in state.report.damaged_backups),
-            attention=choose_attention(state.report.attention for state in self._objects.nodes.values()),
             waits_for=self._waits_for() or download.message or backup_detail,
-            # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
-            observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),
+            observe_requests=self._count_requests(),
             endpoint=self._endpoint(),
             restarts=self._workload.starts + sum(pod.restarts for pod in pods.values()),
             failed_starts=max((pod.restarts + 1 for pod in pods.values() if pod.exit_status), default=0),
             last_exit=choose_message(self._desired.size, exits),
             exits=tuple(NodeExit(node_id, pods[node_id].last_run, cause) for node_id, cause in exits if cause),
         )
-        loss = choose_loss(state.report for state in self._objects.nodes.values())
-        return with_loss(observed, self._desired, loss)
+        reports = {node_id: state.report for node_id, state in self._objects.nodes.items()}
+        observed = with_reports(observed, self._desired, reports)
+        observed = with_health(observed, self._desired, dict(self._list_reports_for_clients()))
+        observed = with_damage(observed, self._desired.size, self._damaged_nodes)
+        return with_loss(observed, self._desired, choose_loss(self._desired, reports))
+
+    def _count_requests(self) -> int:
+        """Each further node is asked for its status. Disruption budgets and further StatefulSets need a list each."""
+        size = self._desired.size
+        return OBSERVE_REQUESTS + size.nodes - 1 + self._is_replicated + (size.cells > 1)
 
     @property
     def is_steady(self) -> bool:
@@ -169,9 +168,9 @@ class Observation:
         return any(not pod.explain_obstacle() and self._age(pod.raw) > 10 for pod in waiting)
 
     @property
-    def _expected_nodes(self) -> range:
+    def _expected_nodes(self) -> list[int]:
         """The desired nodes for which the StatefulSet should have created a pod."""
-        return range(min(self._workload.replicas, self._desired.size.nodes))
+        return [node_id for node_id in self._workload.requested_nodes if node_id in self._desired.node_ids]
 
     @property
     def _coming_nodes(self) -> set[int]:
@@ -179,9 +178,15 @@ class Observation:
 
         They count as running. A start would change nothing, and three of them would fail a rollout.
         """
-        if not self._workload.staying_pods or not self._is_current(self._workload.template):
+        if not self._workload.staying_pods:
             return set()
-        return set(self._expected_nodes) - self._pods.keys()
+        missing = set(self._expected_nodes) - self._pods.keys()
+        return {node_id for node_id in missing if self._is_current(self._template_of(node_id))}
+
+    def _template_of(self, node_id: int) -> Pod:
+        """Return the template of a node's cell, or of the first cell if its own has no StatefulSet."""
+        own = self._workload.of_cell(cell_of(self._desired.size, node_id)).template
+        return own if own.raw else self._workload.template
 
     @property
     def _are_pods_current(self) -> bool:
@@ -222,22 +227,22 @@ class Observation:
         )
         return choose_message(self._desired.size, messages)
 
-    def _list_reports_for_clients(self) -> Iterator[NodeReport]:
+    def _list_reports_for_clients(self) -> Iterator[tuple[int, NodeReport]]:
         """Yield the report of each node that takes commands. Clients reach only ready pods."""
         for node_id, pod in self._pods.items():
             report = self._state(node_id).report
             if report.status is NodeStatus.NO_RESPONSE:
                 if self._is_healthy(node_id):
-                    yield replace(report, healthy_partitions=self._desired.size.partitions)
+                    yield node_id, replace(report, healthy_partitions=self._desired.size.partitions)
             elif pod.is_ready if self._is_replicated else self._is_healthy(node_id):
-                yield report
+                yield node_id, report
 
     def _observe_node(self, node_id: int) -> ObservedNode:
         pod = self._pods.get(node_id)
-        started = pod or self._workload.template
+        started = pod or self._template_of(node_id)
         has_desired_data = not started.raw or started.has_data(self._desired.data)
         node = ObservedNode(node_id, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
-        node = replace(node, is_single=bool(started.raw) and started.copies == 1)
+        node = replace(node, is_single=started.is_single, cells=started.cells)
         if pod is None:
             return replace(node, running=node_id in self._coming_nodes)
         return replace(
@@ -259,9 +264,8 @@ class Observation:
         return least_advanced(state.fetch for state in self._objects.nodes.values())
 
     @property
-    def _is_damaged(self) -> bool:
-        damaged = (node_id for node_id, pod in self._workload.pods.items() if pod.exit_status == DAMAGED_EXIT)
-        return is_majority_damaged(self._desired.size, damaged)
+    def _damaged_nodes(self) -> list[int]:
+        return [node_id for node_id, pod in self._workload.pods.items() if pod.exit_status == DAMAGED_EXIT]
 
     @property
     def _keeps_previous(self) -> bool:
@@ -273,7 +277,7 @@ class Observation:
         version = self._desired.release.version
         is_other_down = any(not pod.is_ready and pod.release != version for pod in self._pods.values())
         is_reported = any(state.report.keeps_previous for state in self._objects.nodes.values())
-        return is_reported or (is_other_down and not self._is_replicated)
+        return is_reported or (is_other_down and self._desired.size.nodes == 1)
 
     def _waits_for(self) -> str:
         namespace = self._objects.namespace or {}
@@ -290,7 +294,8 @@ class Observation:
         if pod.is_engine_up or pod.is_stopping:
             waiting = "" if pod.is_ready else "The engine is waiting for its readiness probe."
             return self._status(node_id).message or waiting
-        if pod.exit_status == DAMAGED_EXIT and self._is_replicated and not self._is_damaged:
+        damaged_cells = find_damaged_cells(self._desired.size, self._damaged_nodes)
+        if pod.exit_status == DAMAGED_EXIT and cell_of(self._desired.size, node_id) not in damaged_cells:
             advice = with_note("An operator can replace it from the other nodes.", "Delete its claim and pod.")
             return with_view_warning(pod.release, node_id, f"Its data is damaged. {advice}")
         return pod.explain_obstacle() or self._add_warning(STARTING_MESSAGE)

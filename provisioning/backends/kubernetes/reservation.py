@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from hashlib import sha256
 
@@ -52,11 +52,15 @@ _REFUSES_GROWTH = re.compile(r"requested: \S*(memory|(?<!limits\.)cpu)=|maximum 
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """A pod or an empty one, the cluster's desired objects by kind, and how many further nodes must find room."""
+    """A pod or an empty one, the cluster's desired objects by kind, and how many further nodes must find room.
+
+    The StatefulSet in `rendered` is that of the pod's cell, and `last_cell` is the one of the further nodes.
+    """
 
     current: Pod
     rendered: Mapping[str, Object]
     added_nodes: int = 0
+    last_cell: Object | None = None
 
     @property
     def template(self) -> Pod:
@@ -121,7 +125,12 @@ def _reserve_own_room(api: Api, fenced: FencedNamespace, replacement: Replacemen
 
 def _reserve_added_nodes(api: Api, fenced: FencedNamespace, replacement: Replacement) -> str:
     name, count = f"{replacement.name(is_beside=False)}-added", replacement.added_nodes
-    spec = {**_pod_spec(replacement, is_beside=False), "volumes": []}
+    # A new cell has scheduling rules of its own. Those of an existing cell would keep it off that cell's machines.
+    rendered = {
+        **replacement.rendered,
+        STATEFUL_SET.name: replacement.last_cell or replacement.rendered[STATEFUL_SET.name],
+    }
+    spec = {**_pod_spec(replace(replacement, rendered=rendered), is_beside=False), "volumes": []}
     placeholders = api.get(STATEFUL_SET, fenced.namespace, name) or api.create(
         STATEFUL_SET, fenced.namespace, _stateful_set(fenced, replacement, name, spec, count)
     )

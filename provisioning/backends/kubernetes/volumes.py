@@ -12,7 +12,7 @@ from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
 from provisioning.backends.kubernetes.objects.drift import without_version
 from provisioning.backends.kubernetes.objects.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
-from provisioning.backends.kubernetes.objects.names import ENGINE
+from provisioning.backends.kubernetes.objects.names import cell_in
 from provisioning.backends.kubernetes.workload import Workload, size_mib
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster
@@ -69,14 +69,17 @@ class VolumeGrowth:
 
         Its pods keep running, and the next one adopts them.
         """
-        live = self._workload.stateful_set
-        if live is None or self._workload.template_mib >= self._mib:
+        cell = self._workload.of_cell(cell_in(finalized))
+        live = cell.stateful_set
+        if live is None or cell.template_mib >= self._mib:
             return finalized
         require_held(self._api, fenced)
-        self._api.delete(STATEFUL_SET, fenced.namespace, ENGINE, uid=str(meta(live)["uid"]), propagation="Orphan")
+        self._api.delete(
+            STATEFUL_SET, fenced.namespace, name_in(live), uid=str(meta(live)["uid"]), propagation="Orphan"
+        )
         for pause in _PAUSES_SECONDS:
             time.sleep(pause)
-            if self._api.get(STATEFUL_SET, fenced.namespace, ENGINE) is None:
+            if self._api.get(STATEFUL_SET, fenced.namespace, name_in(live)) is None:
                 require_held(self._api, fenced)
                 spec = finalized["spec"]
                 claims = [{**it, "spec": {**it["spec"], **self._request}} for it in spec["volumeClaimTemplates"]]

@@ -1,10 +1,10 @@
-"""A cluster's workload: its StatefulSet, pods and claims."""
+"""A cluster's workload: its StatefulSets, pods and claims."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from uuid import UUID
 
@@ -12,17 +12,28 @@ from kubernetes.utils import parse_quantity
 
 from provisioning.backends.kubernetes.charts import RenderInput
 from provisioning.backends.kubernetes.client.api import Api
-from provisioning.backends.kubernetes.objects.kinds import CLAIM, POD, STATEFUL_SET, Object, annotations_in, meta
+from provisioning.backends.kubernetes.objects.kinds import (
+    CLAIM,
+    POD,
+    STATEFUL_SET,
+    Object,
+    annotations_in,
+    meta,
+    name_in,
+)
 from provisioning.backends.kubernetes.objects.names import (
     CLAIM_PREFIX,
     ENGINE,
     STARTS,
+    cell_in,
     is_former_claim,
     namespace_of,
     node_of,
     selector_of,
+    stateful_set_of,
 )
 from provisioning.backends.kubernetes.objects.pods import Pod
+from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.spec import DesiredCluster, DesiredData
 
 _MEBIBYTE = Decimal(2**20)
@@ -31,15 +42,45 @@ _MILLICORE = Decimal("0.001")
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """The objects that observing or changing a cluster depends on. `pods` are by node id."""
+    """The objects that observing or changing a cluster depends on. `pods` are by node id.
+
+    Each cell has a StatefulSet, because only pods with their own template can be spread as a group. `stateful_set` is
+    the first cell's, and `further_sets` has the others by cell.
+    """
 
     stateful_set: Object | None = None
     pods: Mapping[int, Pod] = field(default_factory=dict)
     claims: tuple[Object, ...] = ()
+    further_sets: Mapping[int, Object] = field(default_factory=dict)
+
+    def of_cell(self, cell: int) -> Workload:
+        """Return one cell's objects."""
+        return Workload(
+            self.stateful_set if cell == FIRST_CELL else self.further_sets.get(cell),
+            {node_id: pod for node_id, pod in self.pods.items() if cell_in(pod.raw) == cell},
+            tuple(claim for claim in self.claims if cell_in(claim) == cell),
+        )
+
+    @property
+    def cells(self) -> list[Workload]:
+        """The objects of the first cell, and of each other that has a StatefulSet or a pod."""
+        numbers = {FIRST_CELL, *self.further_sets, *(cell_in(pod.raw) for pod in self.pods.values())}
+        return [self.of_cell(cell) for cell in sorted(numbers)]
+
+    @property
+    def requested_nodes(self) -> list[int]:
+        """The nodes for which the StatefulSets create pods."""
+        node_ids: list[int] = []
+        for stateful_set in (self.stateful_set or {}, *self.further_sets.values()):
+            spec = stateful_set.get("spec") or {}
+            first = int((spec.get("ordinals") or {}).get("start", 0))
+            node_ids += range(first, first + int(spec.get("replicas", 0)))
+        return node_ids
 
     @property
     def replicas(self) -> int:
-        return int(self._spec.get("replicas", 0))
+        """The number of pods up to the last one that is requested."""
+        return max(self.requested_nodes, default=-1) + 1
 
     @property
     def template(self) -> Pod:
@@ -78,7 +119,7 @@ class Workload:
     @property
     def is_stopped(self) -> bool:
         """Whether the engine is stopped or stopping. Its pods outlast a stop, and may outlive a deleted StatefulSet."""
-        return not (self.replicas if self.stateful_set is not None else self.staying_pods)
+        return not any(cell.replicas if cell.stateful_set is not None else cell.staying_pods for cell in self.cells)
 
     @property
     def node_claims(self) -> Mapping[int, Object]:
@@ -101,10 +142,12 @@ class Workload:
 
         A number that was raised manually is lowered again, unless the additional pods exist.
         """
-        if desired.size.replication_factor == 1:
+        if desired.size.nodes == 1:
             return 1
         existing = max(self.staying_pods, default=-1) + 1
-        return existing if self.stateful_set is None else min(self.replicas, max(desired.size.nodes, existing))
+        if any(cell.stateful_set is None for cell in self.cells):
+            return max(existing, self.replicas)
+        return min(self.replicas, max(desired.size.nodes, existing))
 
     def render_input(self, desired: DesiredCluster, replicas: int | None = None) -> RenderInput:
         """Return the input for rendering this cluster's objects while it runs, by default with its current pods."""
@@ -112,15 +155,18 @@ class Workload:
             desired,
             self.replicas_to_keep(desired) if replicas is None else replicas,
             retained_mib=self.retained_mib,
-            requires_data=desired.requires_data or self._has_served(desired.data),
+            requires_data=desired.requires_data
+            or all(self.of_cell(cell).has_served(desired.data) for cell in desired.cells_with_data),
             in_use=self._in_use(desired),
         )
 
     def has_unrecorded_data(self, desired: DesiredCluster) -> bool:
         """Return whether the engine has served its data, but the pod template does not say so yet."""
-        return bool(self.replicas) and self.render_input(desired).requires_data and not self.template.requires_data
+        cells = map(self.of_cell, desired.cells_with_data)
+        may_start_empty = any(cell.replicas and not cell.template.requires_data for cell in cells)
+        return may_start_empty and self.render_input(desired).requires_data
 
-    def _has_served(self, data: DesiredData) -> bool:
+    def has_served(self, data: DesiredData) -> bool:
         """Return whether a node has served this data.
 
         If so, a pod on a new volume must not start empty or restore again. The first ready pod makes the template show
@@ -131,7 +177,7 @@ class Workload:
 
     def _in_use(self, desired: DesiredCluster) -> Mapping[str, int]:
         """Return the largest resources in use. A smaller size reaches one pod at a time, and never the volumes."""
-        if desired.size.replication_factor == 1:
+        if desired.size.nodes == 1:
             # A lost claim is made again from the template, which keeps the size of a resize that went back.
             return {"volumeMiB": self.template_mib} if self.template_mib else {}
         requests = [requested_by(pod) for pod in self.live_pods.values()]
@@ -147,7 +193,7 @@ class Workload:
 
 
 def read_workload(api: Api, cluster_id: UUID) -> Workload:
-    """Read a cluster's workload in three requests.
+    """Read a cluster's workload in three requests, or in four if it has several cells.
 
     Writers call this after raising the fencing token, so an older writer's version of the StatefulSet is refused.
     """
@@ -156,7 +202,13 @@ def read_workload(api: Api, cluster_id: UUID) -> Workload:
     pods = api.find(POD, namespace, selector=selector).items
     claims = api.find(CLAIM, namespace, selector=selector).items
     by_node = {node_id: Pod(pod) for pod in pods if (node_id := node_of(pod)) is not None}
-    return Workload(stateful_set, dict(sorted(by_node.items())), claims)
+    workload = Workload(stateful_set, dict(sorted(by_node.items())), claims)
+    if workload.template.cells == 1 and all(cell_in(obj) == FIRST_CELL for obj in (*pods, *claims)):
+        return workload
+    listed = api.find(STATEFUL_SET, namespace).items
+    by_cell = {cell_in(obj): obj for obj in listed if name_in(obj) == stateful_set_of(cell_in(obj))}
+    by_cell.pop(FIRST_CELL, None)
+    return replace(workload, further_sets=by_cell)
 
 
 def requested_by(pod: Pod) -> tuple[int, int]:

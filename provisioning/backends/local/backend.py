@@ -33,6 +33,7 @@ from provisioning.backends.local.status import forget_reports
 from provisioning.backends.local.store_access import LocalStoreAccess
 from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
+from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.former import FormerHook
 from provisioning.domain.spec import (
     BackupRef,
@@ -74,22 +75,22 @@ class LocalBackend:
         )
 
     @translate_os_errors()
-    def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
+    def read_usage(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> ObservedUsage | None:
         """See `ClusterBackend`."""
         folder = self._region.cluster(cluster_id).node(node_id)
         return read_usage(node_of(folder).client, lambda: record.timeline if (record := find_running(folder)) else None)
 
-    def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
+    def reach_node(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeClient:
         """See `ClusterBackend`."""
         return node_of(self._region.cluster(cluster_id).node(node_id)).client
 
     @translate_os_errors()
-    def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
+    def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         """See `ClusterBackend`."""
         return read_figures(self.reach_node(cluster_id, node_id))
 
     @translate_os_errors()
-    def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
+    def read_log(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> Sequence[str]:
         """See `ClusterBackend`."""
         self._require_region()
         return read_excerpt(self._region.cluster(cluster_id).node(node_id))

@@ -48,12 +48,10 @@ def check_capacity(
     if desired.size.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region)
-    replicas = desired.size.replication_factor
     ports = complete_ports(read_ports(cluster.ports), desired, settings)
     if any(find_running(node) for node in cluster.nodes()):
         # The running nodes listen on the shared client port and on their own ports.
-        log_nodes = [node.node_id for node in starting if node.node_id < replicas]
-        require_free(port for node_id in log_nodes for port in (ports.log_server(node_id), ports.log_route(node_id)))
+        require_free(port for node in starting for port in ports.of_node(desired.size, node.node_id))
     else:
         # A move's source keeps the client port until it is frozen.
         require_free(ports.all if desired.placement.prefetch else sorted({ports.grpc, *ports.all}))
@@ -65,7 +63,7 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
 
     Raises:
         NoCapacity: the cluster needs more than it has, and the machine lacks that.
-        PortTaken: another program uses a port that a single node's replicas will need.
+        PortTaken: another program uses a port that new replicas or cells will need.
     """
     running = _memory_by_node(cluster)
     wanted = dict.fromkeys(desired.node_ids, desired.size.memory_mib)
@@ -83,12 +81,20 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
 
 
 def _reserve_ports(desired: DesiredCluster, cluster: ClusterFolder, settings: LocalSettings) -> None:
-    """Give a single node's cluster the further ports that replicas need."""
+    """Give a cluster the further ports that replicas or cells need."""
     if (assigned := read_ports(cluster.ports)) is None:
         return
     ports = complete_ports(assigned, desired, settings)
-    if ports != assigned:
+    if desired.size.cells > 1:
+        for node_id in desired.node_ids:
+            record = find_running(cluster.node(node_id))
+            if record is None and desired.is_in_new_cell(node_id):
+                require_free(ports.of_node(desired.size, node_id))
+            elif record is not None and record.cells == 1:
+                require_free([ports.cell_link(desired.size, node_id)])
+    elif ports != assigned:
         require_free(port for port in ports.all if port != ports.grpc)
+    if ports != assigned:
         write_json(cluster.ports, read_json(cluster.ports) | ports.to_record(), is_durable=True)
 
 

@@ -59,8 +59,12 @@ def build_environment(
         values["PARTITIONS"] = desired.size.partitions
     if desired.message_partitions:
         values["MESSAGE_PARTITIONS"] = desired.message_partitions
+    if desired.size.nodes > 1:
+        values |= {"NODE_ID": node_id, "CLUSTER_SECRET": read_secret(cluster), "SHARE_PORT": "yes"}
     if desired.size.replication_factor > 1:
-        values |= _replication_values(desired, cluster, node_id, ports)
+        values |= _replication_values(desired, ports)
+    if desired.size.cells > 1:
+        values |= _cell_values(desired, node_id, ports)
     if settings.store is not None:
         values |= _store_values(desired, settings.store)
         if desired.archives_log:
@@ -95,19 +99,23 @@ def _placement_values(placement: DesiredPlacement) -> dict[str, object]:
     return {"PLACEMENT": placement.number, **{name: value for name, value in optional.items() if value}}
 
 
-def _replication_values(
-    desired: DesiredCluster, cluster: ClusterFolder, node_id: int, ports: ClusterPorts
-) -> dict[str, object]:
-    log_nodes = range(desired.size.replication_factor)
+def _replication_values(desired: DesiredCluster, ports: ClusterPorts) -> dict[str, object]:
+    size = desired.size
+    log_nodes = range(size.cells * size.replication_factor)
     return {
-        "NODE_ID": node_id,
-        "LOG_SERVERS": ",".join(f"{LOOPBACK}:{ports.log_server(log_node)}" for log_node in log_nodes),
-        "LOG_ROUTES": ",".join(f"{LOOPBACK}:{ports.log_route(log_node)}" for log_node in log_nodes),
-        "CLUSTER_SECRET": read_secret(cluster),
-        "SHARE_PORT": "yes",
+        "LOG_SERVERS": ",".join(f"{LOOPBACK}:{ports.log_server(size, log_node)}" for log_node in log_nodes),
+        "LOG_ROUTES": ",".join(f"{LOOPBACK}:{ports.log_route(size, log_node)}" for log_node in log_nodes),
         # It affects only a first node that still has a single node's data.
-        **({"FROM_SINGLE_NODE": "yes"} if desired.requires_data else {}),
+        **({"FROM_SINGLE_NODE": "yes"} if desired.requires_data and size.cells == 1 else {}),
     }
+
+
+def _cell_values(desired: DesiredCluster, node_id: int, ports: ClusterPorts) -> dict[str, object]:
+    links = ",".join(f"{LOOPBACK}:{ports.cell_link(desired.size, other)}" for other in desired.node_ids)
+    values: dict[str, object] = {"CELLS": desired.size.cells, "CELL_LINKS": links}
+    if desired.is_in_new_cell(node_id):
+        values |= {"REQUIRE_DATA": "no", "NEW_CELL": "yes"}
+    return values
 
 
 def _store_values(desired: DesiredCluster, store: BackupStore) -> dict[str, object]:

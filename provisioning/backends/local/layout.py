@@ -169,12 +169,12 @@ class ClusterFolder:
         locked = map(self.node, _node_ids(self.locks, f"{self.path.name}.", ".lock"))
         return sorted({*self.nodes(), *locked}, key=lambda node: node.node_id)
 
-    def has_data(self, replicas: int) -> bool:
-        """Return whether a majority of the nodes with a log server have their data.
+    def has_data(self, log_nodes: range) -> bool:
+        """Return whether a majority of a cell's nodes with a log server have their data.
 
         A majority stores each acknowledged record, so any other node can then be refilled from them.
         """
-        return sum(self.node(node_id).has_data for node_id in range(replicas)) > replicas // 2
+        return sum(self.node(node_id).has_data for node_id in log_nodes) > len(log_nodes) // 2
 
 
 def _node_ids(folder: Path, prefix: str, suffix: str) -> list[int]:

@@ -7,15 +7,19 @@ from datetime import UTC, datetime
 
 from provisioning.backends.local.files import tail
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
-from provisioning.backends.local.record import has_cluster_data
+from provisioning.backends.local.record import has_cell_data
+from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
+from provisioning.domain.spec import DesiredSize
 
 
-def find_lost_folders(cluster: ClusterFolder, replicas: int) -> DataLoss | None:
-    """Return what is left if most nodes with a log server lack their data folder, or else None."""
-    if replicas == 1 or not cluster.was_launched or has_cluster_data(cluster, replicas):
+def find_lost_folders(cluster: ClusterFolder, size: DesiredSize, cell: int) -> DataLoss | None:
+    """Return what is left if most of a cell's nodes with a log server lack their data folder, or else None."""
+    log_nodes = log_nodes_of(size, cell)
+    if len(log_nodes) == 1 or not cluster.was_launched or has_cell_data(cluster, log_nodes):
         return None
-    survivors = [node for node in cluster.nodes() if node.has_data and _has_joined(node)]
+    nodes = [node for node in cluster.nodes() if cell_of(size, node.node_id) == cell]
+    survivors = [node for node in nodes if node.has_data and _has_joined(node)]
     record_times = []
     for node in survivors:
         if not node.has_log_files:
@@ -23,10 +27,11 @@ def find_lost_folders(cluster: ClusterFolder, replicas: int) -> DataLoss | None:
         with suppress(OSError, ValueError, OverflowError):
             record_times.append(datetime.fromtimestamp(int(tail(node.complete_until)) / 1000, UTC))
     return DataLoss(
-        empty_nodes=tuple(node_id for node_id in range(replicas) if cluster.node(node_id) not in survivors),
+        empty_nodes=tuple(node_id for node_id in log_nodes if cluster.node(node_id) not in survivors),
         surviving_nodes=tuple(node.node_id for node in survivors),
         complete_until=max(record_times, default=None),
         lacks_folders=True,
+        cell=cell,
     )
 
 

@@ -6,17 +6,16 @@ from dataclasses import dataclass, field, replace
 
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
-    choose_attention,
-    choose_history,
     choose_loss,
     choose_message,
-    is_majority_damaged,
     least_advanced,
+    with_damage,
+    with_health,
     with_loss,
+    with_reports,
     with_view_warning,
 )
 from provisioning.backends.engine.node import (
-    DAMAGE_MESSAGE,
     DAMAGED_EXIT,
     NodeReport,
     NodeStatus,
@@ -30,6 +29,7 @@ from provisioning.backends.local.lost_folders import find_lost_folders
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.status import find_report
+from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode
 
@@ -47,14 +47,8 @@ class _NodeState:
     """A node's observed state, and its part of the cluster's. Most fields are those of `ObservedCluster`."""
 
     node: ObservedNode
-    available: bool = False
-    healthy_partitions: int = 0
-    open_partitions: int = 0
+    takes_clients: bool = False
     download: Transfer = field(default_factory=Transfer)
-    archive_failure: str = ""
-    attention: int | None = None
-    history: tuple[str, str] = ("", "")
-    damaged_backups: tuple[tuple[int, int], ...] = ()
     waits_for: str = ""
     last_exit: str = ""
     age_seconds: float = 0.0
@@ -80,27 +74,17 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         for folder in folders
     ]
     download = least_advanced(state.download for state in states)
-    # Reported damage stops the restarts of all nodes.
-    is_damaged = is_majority_damaged(desired.size, (state.node.node_id for state in states if state.is_damaged))
     # A node that is down now matters more than an earlier exit of one that runs again.
     down_first = sorted(states, key=lambda state: state.node.running)
     port = next(iter(records.values())).ports.grpc
     running = [records[folder] for folder, state in zip(folders, states, strict=True) if state.node.running]
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
-        available=any(state.available for state in states),
-        healthy_partitions=max(state.healthy_partitions for state in states),
-        open_partitions=max(state.open_partitions for state in states),
         data=download.state,
         data_detail=download.message,
         restore_fault=download.fault,
         has_outdated_settings=any(_has_outdated_settings(record, settings) for record in running),
         keeps_previous=any(folder.keeps_previous for folder in folders),
-        damage=DAMAGE_MESSAGE if is_damaged else "",
-        archive_failure=max(state.archive_failure for state in states),
-        history=choose_history(state.history for state in states),
-        damaged_backups=tuple(found for state in states for found in state.damaged_backups),
-        attention=choose_attention(state.attention for state in states),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         exits=tuple(state.exit for state in states if state.exit),
@@ -108,8 +92,12 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
     )
-    reports = (state.report for state in states if state.report)
-    loss = find_lost_folders(cluster, desired.size.replication_factor) or choose_loss(reports)
+    reports = {state.node.node_id: state.report for state in states if state.report}
+    for_clients = {state.node.node_id: state.report for state in states if state.report and state.takes_clients}
+    observed = with_health(with_reports(observed, desired, reports), desired, for_clients)
+    observed = with_damage(observed, desired.size, [state.node.node_id for state in states if state.is_damaged])
+    lost_folders = (find_lost_folders(cluster, desired.size, cell) for cell in desired.cells_with_data)
+    loss = choose_loss(desired, reports, filter(None, lost_folders))
     return _add_backup(with_loss(observed, desired, loss), desired, cluster)
 
 
@@ -140,6 +128,7 @@ def _observe_node(
         digest=record.digest,
         release=record.release,
         is_single=record.is_single,
+        cells=record.cells,
         has_desired_data=record.has_data(desired.data),
     )
     if not record.is_running():
@@ -150,7 +139,8 @@ def _observe_node(
     state = _observe_running(node, desired, folder, record)
     # A node keeps writing to its open files after they have been deleted.
     if not folder.has_data:
-        state = _as_lost(state, can_rejoin=cluster.has_data(desired.size.replication_factor))
+        log_nodes = log_nodes_of(desired.size, cell_of(desired.size, folder.node_id))
+        state = _as_lost(state, can_rejoin=cluster.has_data(log_nodes))
     if not node.has_desired_data:
         download = node_of(folder).restore_state(desired.data, is_serving=state.node.responds)
         return replace(state, download=download)
@@ -178,7 +168,11 @@ def _observe_exited(
 def _observe_running(
     node: ObservedNode, desired: DesiredCluster, folder: NodeFolder, record: EngineRecord
 ) -> _NodeState:
-    report, age_seconds = find_report(folder, record.process)
+    if record.cells < desired.size.cells:
+        # The growth depends on whether there are monitors, and a saved status may be from before their last change.
+        report, age_seconds = node_of(folder).report(), 0.0
+    else:
+        report, age_seconds = find_report(folder, record.process)
     is_healthy = report.status is NodeStatus.SERVING
     # A node reports leaders even while it rejects commands itself. One that is only short of resources still forwards.
     takes_clients = is_healthy or (desired.size.replication_factor > 1 and report.status in _SHORTAGES)
@@ -186,13 +180,7 @@ def _observe_running(
     node = replace(report.add_to(node), lacks_memory=report.status.lacks_memory, has_caught_up=report.has_caught_up)
     return _NodeState(
         replace(node, running=True, responds=responds, healthy=is_healthy),
-        available=takes_clients and report.has_all_leaders(desired.size.partitions),
-        open_partitions=report.open_partitions if takes_clients else 0,
-        healthy_partitions=report.healthy_partitions if takes_clients else 0,
-        archive_failure=report.archive_failure,
-        history=report.history,
-        damaged_backups=report.damaged_backups,
-        attention=report.attention,
+        takes_clients=takes_clients,
         waits_for=report.status.message,
         last_exit=record.last_exit,
         age_seconds=age_seconds,
@@ -204,4 +192,4 @@ def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
     """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
     node = replace(state.node, healthy=False, has_fault=not can_rejoin, digest="" if can_rejoin else state.node.digest)
     message = with_view_warning(node.release, node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
-    return replace(state, node=node, available=False, healthy_partitions=0, waits_for=message)
+    return replace(state, node=node, takes_clients=False, waits_for=message)

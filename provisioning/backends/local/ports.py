@@ -13,7 +13,8 @@ from typing import Any
 from provisioning.backends.local.files import read_json
 from provisioning.backends.local.layout import PORTS_PER_BLOCK, PortBlock
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.domain.spec import DesiredCluster
+from provisioning.domain.cells import cell_of
+from provisioning.domain.spec import DesiredCluster, DesiredSize
 from provisioning.errors import NoCapacity, PortTaken
 
 LOOPBACK = "127.0.0.1"
@@ -23,6 +24,7 @@ LOOPBACK = "127.0.0.1"
 class ClusterPorts:
     """A cluster's blocks of ports. Clients use the first port, and each log server of a replicated log the next two.
 
+    With several cells, the ports of a cell's links follow those of its log servers, so that a new cell moves no port.
     A cluster that has moved keeps the `client` port from its first region instead.
     """
 
@@ -37,18 +39,41 @@ class ClusterPorts:
     def all(self) -> list[int]:
         return [port for block in self.blocks for port in block.all]
 
-    def log_server(self, node_id: int) -> int:
+    def log_server(self, size: DesiredSize, node_id: int) -> int:
         """Return the port at which nodes reach this node's log server."""
-        return self.all[1 + 2 * node_id]
+        return self._of_cell(size, node_id)[2 * (node_id % size.replication_factor)]
 
-    def log_route(self, node_id: int) -> int:
+    def log_route(self, size: DesiredSize, node_id: int) -> int:
         """Return the port at which the other log servers reach this node's."""
-        return self.all[2 + 2 * node_id]
+        return self._of_cell(size, node_id)[2 * (node_id % size.replication_factor) + 1]
+
+    def cell_link(self, size: DesiredSize, node_id: int) -> int:
+        """Return the port at which the nodes of other cells reach this node."""
+        links = self._of_cell(size, node_id)[-size.replication_factor :]
+        return links[node_id % size.replication_factor]
+
+    def of_node(self, size: DesiredSize, node_id: int) -> list[int]:
+        """Return the ports on which only this node listens."""
+        ports = [self.cell_link(size, node_id)] if size.cells > 1 else []
+        if size.replication_factor > 1 and node_id < size.cells * size.replication_factor:
+            ports += [self.log_server(size, node_id), self.log_route(size, node_id)]
+        return ports
+
+    def _of_cell(self, size: DesiredSize, node_id: int) -> list[int]:
+        count = _count_ports_of_cell(size)
+        first = 1 + count * (cell_of(size, node_id) - 1)
+        return self.all[first : first + count]
 
     def to_record(self) -> dict[str, Any]:
         first, *others = (block.first for block in self.blocks)
         record = {"first": first, "log_blocks": others, "client": self.client}
         return {name: value for name, value in record.items() if value}
+
+
+def _count_ports_of_cell(size: DesiredSize) -> int:
+    for_logs = 2 * size.replication_factor if size.replication_factor > 1 else 0
+    for_links = size.replication_factor if size.cells > 1 else 0
+    return for_logs + for_links
 
 
 def read_ports(path: Path) -> ClusterPorts | None:
@@ -70,7 +95,7 @@ def complete_ports(assigned: ClusterPorts | None, desired: DesiredCluster, setti
     """
     blocks = assigned.blocks if assigned else ()
     client, allowed = desired.placement.client_port, settings.ports
-    missing = ceil((1 + 2 * desired.size.replication_factor) / PORTS_PER_BLOCK) - len(blocks)
+    missing = ceil((1 + desired.size.cells * _count_ports_of_cell(desired.size)) / PORTS_PER_BLOCK) - len(blocks)
     if missing <= 0:
         return ClusterPorts(blocks, client)
     paths = (path for region in settings.list_regions() for path in region.state_files("ports.json"))

@@ -33,6 +33,7 @@ class EngineRecord:
     # Empty if it was started without a store, and None if the record is too old to say.
     store: str | None = None
     settings_digest: str = ""
+    cells: int = 1
 
     @classmethod
     def read(cls, node: NodeFolder) -> EngineRecord | None:
@@ -64,7 +65,8 @@ class EngineRecord:
                 str(record["last_exit"]),
                 int(record.get("data_epoch", 0)),
                 str(record.get("restore_from", "")),
-                is_single=record.get("replicas") == 1,
+                is_single=record.get("replicas") == record.get("cells", 1) == 1,
+                cells=int(record.get("cells", 1)),
                 store=str(record["store"]) if "store" in record else None,
                 settings_digest=str(record.get("settings_digest", "")),
             )
@@ -128,12 +130,13 @@ def find_running(node: NodeFolder) -> EngineRecord | None:
     return record if record is not None and record.is_running() else None
 
 
-def has_cluster_data(cluster: ClusterFolder, replicas: int) -> bool:
+def has_cell_data(cluster: ClusterFolder, log_nodes: range) -> bool:
     """Return whether empty nodes can be filled: from most replicas, or from a node that has run alone until now."""
-    if cluster.has_data(replicas):
+    if cluster.has_data(log_nodes):
         return True
-    record = EngineRecord.read(cluster.node(0))
-    return record is not None and record.is_single and cluster.node(0).has_data
+    first = cluster.node(log_nodes[0])
+    record = EngineRecord.read(first)
+    return record is not None and record.is_single and first.has_data
 
 
 def read_manifest(cluster: ClusterFolder) -> dict[str, Any]:

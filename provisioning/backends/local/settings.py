@@ -19,7 +19,7 @@ class LocalSettings:
     Attributes:
         region_home: holds all state of the region's engines; created by `create_region`.
         ca_cert, ca_key: the installation's certificate authority (PEM), which signs the certificates.
-        ports: engines listen on ports of this range only; a cluster takes one to three `layout.PortBlock`s.
+        ports: engines listen on ports of this range only; a cluster takes one or more `layout.PortBlock`s.
         releases: the engine releases that are installed, and the program that runs a node of each.
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
         memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.

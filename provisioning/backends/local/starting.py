@@ -24,13 +24,14 @@ from provisioning.backends.local.layout import ClusterFolder, NodeFolder, Region
 from provisioning.backends.local.lost_folders import find_lost_folders
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.ports import ClusterPorts, read_ports
-from provisioning.backends.local.record import EngineRecord, find_running, has_cluster_data
+from provisioning.backends.local.record import EngineRecord, find_running, has_cell_data
 from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.store_access import LocalStoreAccess, read_key_file, write_key_file
 from provisioning.backends.local.tls import KeyPairFiles, copy_authorities, ensure_certificate, names_in_certificate
 from provisioning.domain import layouts
+from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, DesiredCluster
@@ -60,18 +61,22 @@ class EngineStarter:
             RegionUnreachable: the data is missing, or an unrecorded node is running.
         """
         requested = [self.cluster.node(node_id) for node_id in sorted(set(node_ids))]
-        is_loss_accepted = self._is_loss_accepted()
-        if is_loss_accepted:
-            _kill_lost_nodes(requested)
+        given_up = [node for node in requested if self._is_loss_accepted(node)]
+        _kill_lost_nodes(given_up)
         nodes = [node for node in requested if find_running(node) is None]
         if not nodes:
             return
         _require_account(self.settings.engine_user)
-        if not is_loss_accepted:
-            self._refuse_lost_data(nodes)
+        lost_cells = self._find_lost_cells([node for node in nodes if node not in given_up])
+        # A cell that waits for its data must not keep the other cells down.
+        if intact := [node for node in nodes if self._cell_of(node) not in lost_cells]:
+            self._start(intact)
+        if lost_cells:
+            raise self._lost_data_error(lost_cells)
+
+    def _start(self, nodes: Sequence[NodeFolder]) -> None:
         self._refuse_to_split()
-        if self._has_data:
-            _kill_lost_nodes(nodes)
+        _kill_lost_nodes([node for node in nodes if self._has_data(self._cell_of(node))])
         # The store may be slow, so it is asked before the region's lock is taken.
         access, store_key = LocalStoreAccess(self.settings), ""
         if access.has_key_file(self.desired.release.version):
@@ -92,7 +97,8 @@ class EngineStarter:
         """Make the checks of `run` that are possible while the nodes still run, and hold their capacity."""
         _require_account(self.settings.engine_user)
         nodes = [self.cluster.node(node_id) for node_id in node_ids]
-        self._refuse_lost_data(nodes)
+        if lost_cells := self._find_lost_cells(nodes):
+            raise self._lost_data_error(lost_cells)
         others = ((node, find_running(node)) for node in self.cluster.nodes() if node not in nodes)
         if any(record and record.stopping_seconds(node) is None for node, record in others):
             self._require_shared_files()
@@ -107,21 +113,29 @@ class EngineStarter:
         names = names_in_certificate(self.desired, self.settings)
         ensure_certificate(KeyPairFiles(self.cluster.tls), authority, names, owner=owner)
 
-    @property
-    def _has_data(self) -> bool:
-        return has_cluster_data(self.cluster, self.desired.size.replication_factor)
+    def _cell_of(self, node: NodeFolder) -> int:
+        return cell_of(self.desired.size, node.node_id)
 
-    def _is_loss_accepted(self) -> bool:
-        """Return whether an operator has given up the missing folders, and empty nodes would wait for the survivors."""
-        loss = find_lost_folders(self.cluster, self.desired.size.replication_factor)
+    def _has_data(self, cell: int) -> bool:
+        return has_cell_data(self.cluster, log_nodes_of(self.desired.size, cell))
+
+    def _is_loss_accepted(self, node: NodeFolder) -> bool:
+        """Return whether an operator has given up its cell's missing folders, and empty nodes would await survivors."""
+        loss = find_lost_folders(self.cluster, self.desired.size, self._cell_of(node))
         if loss is None or not supports(self.desired.release.version, Feature.LOSS_DETECTION):
             return False
-        return loss.is_accepted(self.desired.loss_accepted_at)
+        return loss.is_accepted(self.desired.decision_about(loss))
 
-    def _refuse_lost_data(self, nodes: Sequence[NodeFolder]) -> None:
-        """Refuse to start on empty folders if the cluster has run before, and too few nodes still have its data."""
-        if self.cluster.was_launched and not self._has_data and not all(map(self._is_restore, nodes)):
-            raise RegionUnreachable(DATA_MISSING, internal=str(self.cluster.path))
+    def _find_lost_cells(self, nodes: Sequence[NodeFolder]) -> set[int]:
+        """Return the cells of these nodes that have run before, and in which too few nodes still have their data."""
+        if not self.cluster.was_launched:
+            return set()
+        empty_cells = {cell for cell in self.desired.cells_with_data if not self._has_data(cell)}
+        return {cell for node in nodes if (cell := self._cell_of(node)) in empty_cells and not self._is_restore(node)}
+
+    def _lost_data_error(self, cells: set[int]) -> RegionUnreachable:
+        message = f"Cell {min(cells)}: {DATA_MISSING}" if self.desired.size.cells > 1 else DATA_MISSING
+        return RegionUnreachable(message, internal=str(self.cluster.path))
 
     def _is_restore(self, node: NodeFolder) -> bool:
         """Return whether this start loads a newly chosen backup and therefore needs no existing data."""
@@ -135,7 +149,7 @@ class EngineStarter:
         running = [record for node in self.cluster.nodes() if (record := find_running(node)) is not None]
         if not all(record.has_data(self.desired.data) for record in running):
             raise Temporary("Nodes still run on the previous data. The others start once these have stopped.")
-        if running and (self.desired.size.replication_factor == 1 or any(record.is_single for record in running)):
+        if running and (self.desired.size.nodes == 1 or any(record.is_single for record in running)):
             raise Temporary(
                 "A single node cannot run beside others. The nodes start once the running ones have stopped."
             )
@@ -169,7 +183,7 @@ class EngineStarter:
         reservation = {**ports.to_record(), "disk_mib": self.desired.size.disk_mib}
         if read_json(self.cluster.ports) != reservation:
             write_json(self.cluster.ports, reservation, is_durable=True)
-        if self.desired.size.replication_factor > 1:
+        if self.desired.size.nodes > 1:
             ensure_secret(self.cluster)
         for node in nodes:
             _make_folder(node.path, 0o750, shared_owner)
@@ -207,6 +221,7 @@ class EngineStarter:
             "ports": ports.grpc,
             "memory_mib": self.desired.size.memory_mib,
             "replicas": self.desired.size.replication_factor,
+            "cells": self.desired.size.cells,
             "store": self.settings.store.location if self.settings.store else "",
             "settings_digest": self.settings.start_digest,
             "starts": previous.starts + 1 if previous else 1,

@@ -48,6 +48,7 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
             state, message = report.history
             damaged = tuple((number, found_at) for number, found_at in report.damaged_backups)
             report = replace(report, history=(state, message), damaged_backups=damaged)
+            report = replace(report, unreachable_cells=tuple(report.unreachable_cells))
             loss = DataLoss.from_json(saved["data_loss"]) if saved["data_loss"] else None
             return replace(report, status=NodeStatus(report.status), data_loss=loss), age_seconds
     return node_of(node).report(), 0.0

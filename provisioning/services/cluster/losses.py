@@ -31,6 +31,7 @@ _CONVERSION_PAUSE = (
     "Commands, jobs, timers and the history pause while the data is copied to the new nodes, which takes longer with "
     "more data."
 )
+_NO_MONITORS = "A cluster with several cells cannot have monitors. If it has any, the resize fails and changes nothing."
 _OWN_ADDRESS = "The copy has its own address, and starts without credentials, a backup schedule and alert mails."
 
 
@@ -117,7 +118,8 @@ def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ..
 
 def _describe_growth(row: Cluster, changes: Changes) -> tuple[str, ...]:
     pause = (_CONVERSION_PAUSE,) if "replication_factor" in changes else ()
-    return (*pause, *(_describe_messages(row) if "partitions" in changes else ()))
+    monitors = (_NO_MONITORS,) if "cells" in changes else ()
+    return (*pause, *monitors, *(_describe_messages(row) if "partitions" in changes else ()))
 
 
 def _describe_messages(row: Cluster) -> tuple[str, ...]:

@@ -16,6 +16,7 @@ from common.errors import ControlPlaneError
 from provisioning import executor, policy
 from provisioning import selectors as read
 from provisioning.domain.enums import BackupReason, BackupState
+from provisioning.domain.layouts import backup_numbers
 from provisioning.domain.spec import BackupRef, ClusterRequest
 from provisioning.errors import BackupNotUsable, OperationInProgress
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation, Release
@@ -112,9 +113,7 @@ def _create_backup(point: read.PointInTime, number: int) -> Backup:
         reason=BackupReason.POINT_IN_TIME.value,
         state=BackupState.COMPLETED.value,
         release=release,
-        nodes=source.size.nodes,
-        partitions=point.partitions,
-        replication_factor=source.size.replication_factor,
+        **backup_numbers(source.size, point.partitions),
         finished_at=Now(),
         as_of=point.as_of,
     )

@@ -12,6 +12,7 @@ from provisioning import executor, policy
 from provisioning.backends.engine.stores.archive import RestorePoint
 from provisioning.backends.engine.stores.store import require_store
 from provisioning.domain.enums import BackupReason, BackupState, StepKind
+from provisioning.domain.layouts import backup_numbers
 from provisioning.errors import Fenced
 from provisioning.models import Backup, Cluster, Move, Operation
 from provisioning.selectors.desired_state import accepted_token_versions
@@ -84,9 +85,7 @@ def choose_source(row: Cluster, move: Move, source: RecoverySource, pinned_numbe
             reason=BackupReason.POINT_IN_TIME,
             state=BackupState.COMPLETED,
             release_id=backup.release if backup.release == row.previous_release_id else row.release_id,
-            nodes=row.size.nodes,
-            partitions=backup.partitions,
-            replication_factor=row.size.replication_factor,
+            **backup_numbers(row.size, backup.partitions),
             finished_at=Now(),
             as_of=source.at,
         )

@@ -42,7 +42,8 @@ def _validate(row: Cluster) -> ValidatedChange:
         changes["complete_until"] = [None, loss.complete_until.isoformat()]
         # The engine's clock may be ahead of the database's.
         accepted_at = max(accepted_at, loss.complete_until)
-    return ValidatedChange(OperationKind.CONTINUE, {"loss_accepted_at": accepted_at}, changes, _STEPS)
+    fields = {"loss_accepted_at": accepted_at, "loss_accepted_cell": loss.cell}
+    return ValidatedChange(OperationKind.CONTINUE, fields, changes, _STEPS)
 
 
 def _loss_of(row: Cluster) -> DataLoss:

@@ -60,6 +60,7 @@ def build_desired(test: SelfTest, size: Size, release: str) -> DesiredCluster:
         release=DesiredRelease(release),
         size=DesiredSize(
             nodes=size.nodes,
+            cells=size.cells,
             partitions=size.partitions,
             replication_factor=size.replication_factor,
             memory_mib=size.memory_mib,

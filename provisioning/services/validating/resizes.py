@@ -1,4 +1,4 @@
-"""Resizes, including those that add partitions or give a single node replicas.
+"""Resizes, including those that add partitions or cells, or give a single node replicas.
 
 A cluster can go back to `previous_size` until the resize is final. More partitions are final before the first node
 gets them. In a conversion to replicas, only the engine knows whether it can still go back: a single node refuses to
@@ -17,6 +17,7 @@ from provisioning.domain.enums import OperationKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Fenced, NotAvailable, OperationInProgress, UnsupportedChange
 from provisioning.models import Cluster, Size
+from provisioning.policy.cells import NOT_RUNNING, SPARE_NODES
 from provisioning.services.validating import limits
 from provisioning.services.validating.validation import (
     ChangeValidator,
@@ -39,7 +40,7 @@ def validate_resize(size_slug: str) -> ChangeValidator:
                 "you still can. If the cluster is suspended, resume it."
             )
         require_runnable_size(size, row.release)
-        if reason := layouts.resize_refusal(row.layout, size, row.release_id):
+        if reason := layouts.resize_refusal(row.layout, size, row.release_id) or _cell_refusal(row, size):
             raise UnsupportedChange(f"This cluster cannot get the size “{size.slug}”. {reason}", field="plan_type")
         if layouts.growth_of(row.layout, size) and not row.requires_data:
             raise NotAvailable(
@@ -52,6 +53,14 @@ def validate_resize(size_slug: str) -> ChangeValidator:
         return plan_resize(row, size)
 
     return validate
+
+
+def _cell_refusal(row: Cluster, size: Size) -> str:
+    if size.cells > 1 and row.cells_with_data == 1 and row.lifecycle != Lifecycle.RUNNING:
+        return NOT_RUNNING
+    # The second cell's nodes would get the ids of the nodes without a log server, and find their data.
+    has_spare_nodes = any(it.nodes > it.cells * it.replication_factor for it in (row.size, row.previous_size) if it)
+    return SPARE_NODES if size.cells > 1 and has_spare_nodes else ""
 
 
 def _require_no_less_room(current: Size, size: Size) -> None:

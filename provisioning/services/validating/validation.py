@@ -207,7 +207,7 @@ def _require_readable(backup: Backup, release: Release) -> None:
 
 
 def _require_layout(backup: Backup, row: Cluster) -> None:
-    if reason := layouts.restore_refusal(backup.layout, row.partitions, row.release.pk):
+    if reason := layouts.restore_refusal(backup.layout, row.partitions, row.size.cells, row.release.pk):
         raise BackupNotUsable(reason, field="plan_type")
     if backup.layout.message_partitions != row.message_partitions:
         raise BackupNotUsable(

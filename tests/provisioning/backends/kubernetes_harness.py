@@ -14,9 +14,10 @@ from uuid import uuid4
 import yaml
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.objects.names import FENCING_TOKEN
+from provisioning.backends.kubernetes.objects.names import FENCING_TOKEN, pod_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
+from provisioning.domain.cells import cell_of
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.planner import Action, Wait, next_action
@@ -126,7 +127,8 @@ class KubernetesHarness:
 
     def empty_disks(self, desired: DesiredCluster, *node_ids: int) -> None:
         """Delete the claims of stopped nodes. Their next pods get empty volumes."""
-        self.namespace(desired).kubectl("delete", *(f"pvc/data-engine-{node_id}" for node_id in node_ids))
+        pods = (pod_of(node_id, cell_of(desired.size, node_id)) for node_id in node_ids)
+        self.namespace(desired).kubectl("delete", *(f"pvc/data-{pod}" for pod in pods))
 
     def delete_secret(self, desired: DesiredCluster) -> None:
         self.namespace(desired).kubectl("delete", "secret/cluster-secret")

@@ -37,6 +37,20 @@ def test_refusal_reason(layout, release, reason):
     assert bool(found) == bool(reason)
 
 
+@pytest.mark.parametrize(
+    ("layout", "release", "reason"),
+    [
+        ((2, 2, 1), "1.8.0", ""),
+        ((6, 32, 3), "1.8.0", ""),
+        ((6, 6, 3), "1.7.0", "Release 1.7.0 runs only one cell. More need release 1.8.0 or later."),
+        ((6, 3, 3), "", "All cells are equal, so the number of partitions must be a multiple of 2."),
+        ((8, 6, 3), "", "A cell has one node for each replica, so 2 cells need 6 nodes."),
+    ],
+)
+def test_refusal_reason_of_two_cells(layout, release, reason):
+    assert layouts.refusal_reason(DesiredSize(*layout, 640, 0, 1024, cells=2), release) == reason
+
+
 def test_the_newest_release_runs_every_built_in_size():
     assert not any(layouts.refusal_reason(size, CURRENT_RELEASE) for size in SIZES)
 

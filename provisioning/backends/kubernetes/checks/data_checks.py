@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from common.errors import Temporary
 from provisioning.backends.kubernetes.objects.kinds import meta
+from provisioning.backends.kubernetes.objects.names import cell_in
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
@@ -20,9 +23,9 @@ def require_safe_start(desired: DesiredCluster, workload: Workload) -> None:
     """
     copies = desired.size.replication_factor
     pods = workload.live_pods.values()
-    if any(pod.copies != copies for pod in pods):
+    if any(pod.copies != copies or pod.is_single != (desired.size.nodes == 1) for pod in pods):
         raise Temporary("A single node cannot run beside others. The nodes start once the old ones have stopped.")
-    if copies > 1 and not all(pod.has_data(desired.data) for pod in pods):
+    if desired.size.nodes > 1 and not all(pod.has_data(desired.data) for pod in pods):
         raise Temporary("Nodes still run on the previous data. The others start once these have stopped.")
     resumes_replicas = desired.requires_data and workload.is_stopped and workload.template.copies == copies > 1
     if not resumes_replicas or supports(desired.release.version, Feature.LOSS_DETECTION):
@@ -35,11 +38,11 @@ def require_safe_start(desired: DesiredCluster, workload: Workload) -> None:
 
 
 def require_safe_restart(desired: DesiredCluster, workload: Workload) -> None:
-    """Raise `Temporary` if most volume claims were deleted. Such a claim lasts only as long as its pod."""
+    """Raise `Temporary` if most of a cell's volume claims were deleted. Such a claim lasts only as long as its pod."""
     copies = workload.template.copies
-    claims = (claim for node_id, claim in workload.node_claims.items() if node_id < copies)
-    deleted = sum(bool(meta(claim).get("deletionTimestamp")) for claim in claims)
-    if desired.requires_data and deleted > copies // 2:
+    claims = (claim for node_id, claim in workload.node_claims.items() if node_id < workload.template.cells * copies)
+    deleted = Counter(cell_in(claim) for claim in claims if meta(claim).get("deletionTimestamp"))
+    if desired.requires_data and any(count > copies // 2 for count in deleted.values()):
         raise Temporary(
             with_note(
                 "The engine is not restarted, because its region would then delete its data. An operator must act.",

@@ -73,7 +73,7 @@ def build_check(charts: Charts, version: str, program: Object) -> Object:
 
     `program` has the container's `command` or `args`.
     """
-    rendered = charts.render_stateful_set(RenderInput(replace(SAMPLE, release=DesiredRelease(version))))
+    (rendered,) = charts.render_stateful_sets(RenderInput(replace(SAMPLE, release=DesiredRelease(version))))
     template = rendered["spec"]["template"]
     engine = next(container for container in template["spec"]["containers"] if container["name"] == ENGINE)
     container = {name: engine[name] for name in ("name", "image", "imagePullPolicy", "securityContext")}

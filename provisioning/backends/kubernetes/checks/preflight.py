@@ -14,7 +14,7 @@ from provisioning.backends.kubernetes.client.errors import explaining_unserved
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
 from provisioning.backends.kubernetes.copies import find_references, read_original
 from provisioning.backends.kubernetes.objects.kinds import POD, kinds_in, meta, name_in
-from provisioning.backends.kubernetes.objects.names import MANAGED_SELECTOR, SYSTEM, node_of
+from provisioning.backends.kubernetes.objects.names import MANAGED_SELECTOR, SYSTEM, cell_in, node_of
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.objects.values import RETIRED_INGRESS, uses_retired_ingress
 from provisioning.backends.kubernetes.observation import MANAGEMENT_ADVICE
@@ -63,7 +63,7 @@ def check_management_port(api: Api) -> Iterator[str]:
     has_answer = False
     for obj, node_id in random.sample(nodes, min(len(nodes), MAX_PROBED_PODS)):
         namespace = str(meta(obj)["namespace"])
-        if Node(PodProxyClient(api, namespace, node_id)).status() is not NodeStatus.NO_RESPONSE:
+        if Node(PodProxyClient(api, namespace, node_id, cell_in(obj))).status() is not NodeStatus.NO_RESPONSE:
             has_answer = True
         elif _is_ready(api, namespace, name_in(obj)):
             raise Permanent(

@@ -17,11 +17,13 @@ class PodProxyClient:
     api: Api
     namespace: str
     node_id: int
+    cell: int
     must_respond: bool = False
 
     def request(self, method: str, path: str, *, timeouts: RequestTimeouts) -> NodeResponse | None:
         """See `NodeClient`."""
-        response = self.api.request_pod(self.namespace, pod_of(self.node_id), MANAGEMENT_PORT, method, path, timeouts)
+        pod = pod_of(self.node_id, self.cell)
+        response = self.api.request_pod(self.namespace, pod, MANAGEMENT_PORT, method, path, timeouts)
         if response is None and self.must_respond:
             raise Temporary("The engine is not responding.")
         return response

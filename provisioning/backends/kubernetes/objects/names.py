@@ -8,6 +8,7 @@ from uuid import UUID
 
 from provisioning.backends.engine.names import parse_id
 from provisioning.backends.kubernetes.objects.kinds import Object, labels, name_in
+from provisioning.domain.cells import FIRST_CELL
 
 MANAGER = "flowplane"
 SYSTEM = "flowplane-system"
@@ -60,13 +61,24 @@ def cluster_of_namespace(name: str) -> UUID | None:
     return parse_id(name.removeprefix(_PREFIX)) if name.startswith(_PREFIX) else None
 
 
-def pod_of(node_id: int) -> str:
-    return f"{ENGINE}-{node_id}"
+def stateful_set_of(cell: int) -> str:
+    """Return the name of a cell's StatefulSet. The first cell keeps the name that it had as the only one."""
+    return ENGINE if cell == FIRST_CELL else f"{ENGINE}-cell{cell}"
+
+
+def pod_of(node_id: int, cell: int) -> str:
+    return f"{stateful_set_of(cell)}-{node_id}"
+
+
+def cell_in(obj: Object) -> int:
+    """Return the cell in the name of a StatefulSet, a pod or a claim."""
+    found = re.match(f"(?:{CLAIM_PREFIX})?{ENGINE}-cell([1-9][0-9]*)", name_in(obj))
+    return int(found[1]) if found else FIRST_CELL
 
 
 def node_of(obj: Object, prefix: str = "") -> int | None:
     """Return the id of the node that a pod belongs to, or with `CLAIM_PREFIX` a claim. None for any other name."""
-    found = re.fullmatch(f"{prefix}{ENGINE}-(0|[1-9][0-9]*)", name_in(obj))
+    found = re.fullmatch(f"{prefix}{ENGINE}(?:-cell[1-9][0-9]*)?-(0|[1-9][0-9]*)", name_in(obj))
     return int(found[1]) if found else None
 
 

@@ -82,7 +82,17 @@ class Pod:
     @property
     def copies(self) -> int:
         """The replication factor that it is started with."""
-        return (self._setting("LOG_SERVERS") or "").count(",") + 1
+        return (self._setting("LOG_SERVERS") or "").count(",") // self.cells + 1
+
+    @property
+    def cells(self) -> int:
+        text = self._setting("CELLS") or ""
+        return max(int(text), 1) if text.isdecimal() else 1
+
+    @property
+    def is_single(self) -> bool:
+        """Whether it is started as its cluster's only node."""
+        return bool(self.raw) and self.copies == self.cells == 1
 
     @property
     def store(self) -> tuple[str | None, str | None]:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from provisioning.backends.engine.cluster import choose_message, is_majority_damaged, least_advanced
+from provisioning.backends.engine.cluster import choose_message, find_damaged_cells, least_advanced
 from provisioning.backends.engine.node import NodeStatus, Transfer
 from provisioning.domain.spec import DesiredSize, TaskState
 
@@ -24,7 +24,7 @@ def test_lost_records_are_not_hidden_by_another_nodes_problem():
     [(SINGLE, [], False), (SINGLE, [0], True), (FIVE_NODES, [0, 3, 4], False), (FIVE_NODES, [0, 2], True)],
 )
 def test_only_nodes_with_a_log_count_as_damage(size, damaged, expected):
-    assert is_majority_damaged(size, damaged) is expected
+    assert bool(find_damaged_cells(size, damaged)) is expected
 
 
 def test_a_download_that_has_not_begun_stands_for_the_cluster():

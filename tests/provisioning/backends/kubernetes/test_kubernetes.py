@@ -102,13 +102,13 @@ def test_older_reconciliation_is_fenced_between_two_requests(
     harness.start(cluster)
     old, new = harness.next_token(), harness.next_token()
     slow_backend = KubernetesBackend(harness.settings)
-    apply_all = slow_backend._apply_all
+    apply_all = slow_backend._writer.apply_all
 
     def apply_late(*args: Any, **options: Any) -> Any:
         with_retries(harness.backend.start, replace(cluster, audience="newer"), cluster.node_ids, fencing_token=new)
         return apply_all(*args, **options)
 
-    slow_backend._apply_all = apply_late  # type: ignore[method-assign]
+    slow_backend._writer.apply_all = apply_late  # type: ignore[method-assign]
     with pytest.raises((Temporary, Fenced)):
         slow_backend.start(replace(cluster, audience="older"), cluster.node_ids, fencing_token=old)
     annotations = harness.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]

@@ -279,8 +279,11 @@ def test_a_taken_port_of_one_node_holds_back_all_that_start(harness, running):
     kill(harness, running, 1, 2)
 
     # These two stand in for the listeners of node 0.
-    with socket.create_server(("127.0.0.1", ports.grpc)), socket.create_server(("127.0.0.1", ports.log_server(0))):
-        with socket.create_server(("127.0.0.1", ports.log_route(2))), pytest.raises(PortTaken):
+    with (
+        socket.create_server(("127.0.0.1", ports.grpc)),
+        socket.create_server(("127.0.0.1", ports.log_server(running.size, 0))),
+    ):
+        with socket.create_server(("127.0.0.1", ports.log_route(running.size, 2))), pytest.raises(PortTaken):
             harness.start(running)
         assert running_ids(harness, running) == [0]
         harness.start(running)

@@ -6,6 +6,7 @@ import pytest
 
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.lost_folders import find_lost_folders
+from provisioning.domain.spec import DesiredSize
 
 
 @pytest.mark.parametrize(
@@ -24,6 +25,6 @@ def test_a_node_that_has_not_joined_yet_is_no_survivor(tmp_path, name, empty_nod
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch()
 
-    loss = find_lost_folders(cluster, 3)
+    loss = find_lost_folders(cluster, DesiredSize(3, 3, 3, 640, 0, 1024), 1)
 
     assert (loss.empty_nodes, loss.surviving_nodes) == (empty_nodes, surviving_nodes)

@@ -1,0 +1,147 @@
+"""Acquire a cluster's namespace, and write the objects in it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+
+from common.errors import Temporary
+from provisioning.backends.engine.tls import Authority
+from provisioning.backends.kubernetes import apply, copies, fence, reservation
+from provisioning.backends.kubernetes.charts import Charts
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.errors import ObjectChanged
+from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
+from provisioning.backends.kubernetes.fence import FencedNamespace
+from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.objects.drift import key_of
+from provisioning.backends.kubernetes.objects.kinds import (
+    POD,
+    SECRET,
+    STATEFUL_SET,
+    Object,
+    name_in,
+)
+from provisioning.backends.kubernetes.objects.manifest import encode_manifest
+from provisioning.backends.kubernetes.objects.names import (
+    CLUSTER_SECRET,
+    MANIFEST,
+    REMOVING,
+    RESERVED,
+    namespace_of,
+)
+from provisioning.backends.kubernetes.objects.pods import Pod
+from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
+from provisioning.backends.kubernetes.volumes import VolumeGrowth
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.spec import (
+    DesiredCluster,
+)
+
+
+@dataclass
+class ClusterWriter:
+    """Changes the clusters of one region. Charts and authority are loaded late, because a stop needs neither."""
+
+    api: Api
+    settings: KubernetesSettings
+    store_access: KubernetesStoreAccess
+    charts: Callable[[], Charts]
+    authority: Callable[[], Authority]
+
+    def apply_all(
+        self,
+        desired: DesiredCluster,
+        fenced: FencedNamespace,
+        workload: Workload,
+        *,
+        starts: int,
+        replicas: int | None = None,
+    ) -> tuple[Object, ...]:
+        """Apply all objects of a running cluster, and return them. By default the number of pods stays the same.
+
+        Raises:
+            Permanent: the cluster secret is lost. All other objects have been applied.
+        """
+        secrets = apply.ensure_secrets(self.api, fenced, desired, self.authority())
+        secrets = replace(secrets, store_key=self.store_access.prepare_apply(fenced, desired.release.version))
+        needs_secret = desired.size.nodes > 1
+        if needs_secret:
+            secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self.api, fenced, workload))
+        rendered = self.charts().render(workload.render_input(desired, replicas), secrets)
+        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        volumes = VolumeGrowth(self.api, desired, workload, rendered)
+        is_expanded = volumes.expand(fenced)
+        copies.delete_retyped(self.api, desired.cluster_id, copied)
+        finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
+        if RESERVED in fenced.annotations:
+            reservation.delete_placeholders(self.api, fenced)
+        if needs_secret and not secrets.cluster_secret:
+            others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
+            apply.apply_objects(self.api, fenced, others)
+            raise lost_secret_error()
+        if is_expanded:
+            finalized = tuple(
+                volumes.renew_template(fenced, obj) if obj["kind"] == STATEFUL_SET.name else obj for obj in finalized
+            )
+        apply.apply_objects(self.api, fenced, finalized)
+        return finalized
+
+    def stop_cell(self, fenced: FencedNamespace, cell: Workload) -> None:
+        """Stop all pods of a cell, and keep their volumes."""
+        if cell.stateful_set is None:
+            # The StatefulSet was deleted manually, so nothing else would stop the pods.
+            self.delete_pods(fenced, cell.pods.values())
+            return
+        name = name_in(cell.stateful_set)
+
+        def scale_down(version: str) -> None:
+            change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": 0}}
+            self.api.merge(STATEFUL_SET, fenced.namespace, name, change)
+
+        if cell.replicas:
+            apply.retry_on_conflict(self.api, fenced, cell.stateful_set, scale_down)
+
+    def delete_pods(self, fenced: FencedNamespace, pods: Iterable[Pod]) -> None:
+        """Delete these pods, unless they have been replaced."""
+        for pod in pods:
+            fence.require_held(self.api, fenced)
+            self.api.delete(POD, fenced.namespace, name_in(pod.raw), uid=pod.uid)
+
+    def acquire(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
+        """Acquire the namespace. Raises `Temporary` if it does not exist."""
+        fenced = fence.acquire(self.api, desired.cluster_id, fencing_token, desired_annotations(desired))
+        if fenced is None:
+            fence.require_not_deleted(self.api, desired.cluster_id, fencing_token)
+            raise Temporary("The cluster does not exist in the region.", internal=namespace_of(desired.cluster_id))
+        return fenced
+
+    def acquire_and_label(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace | None:
+        """Acquire the namespace, if it exists, and restore the labels and annotations from the region's values."""
+        extra = extra_metadata(self.settings.values, desired.cluster_id)
+        annotations = {**extra["annotations"], **desired_annotations(desired)}
+        return fence.acquire(self.api, desired.cluster_id, fencing_token, annotations, extra_labels=extra["labels"])
+
+    def acquire_or_create(self, desired: DesiredCluster, fencing_token: int) -> FencedNamespace:
+        """Acquire the namespace, and create it first if it is missing."""
+        fenced = self.acquire_and_label(desired, fencing_token)
+        if fenced is None:
+            extra = extra_metadata(self.settings.values, desired.cluster_id)
+            try:
+                fenced = fence.create_namespace(self.api, desired, fencing_token, extra)
+            except ObjectChanged:
+                fenced = self.acquire(desired, fencing_token)
+        require_not_terminating(fenced)
+        return fenced
+
+
+def desired_annotations(desired: DesiredCluster) -> Mapping[str, str | None]:
+    """Return the namespace annotations of a cluster that should exist. They clear any deletion marker."""
+    return {MANIFEST: encode_manifest(desired), REMOVING: None}
+
+
+def require_not_terminating(fenced: FencedNamespace) -> None:
+    """Raise `Temporary` while the namespace is being deleted."""
+    if fenced.is_terminating:
+        raise Temporary("Waiting for the cluster's previous namespace to be deleted.", retry_after_seconds=2.0)

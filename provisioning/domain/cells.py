@@ -1,0 +1,55 @@
+"""Which nodes and partitions belong to which cell of a cluster (docs/adr/0044). Pure.
+
+Cells are equal, and numbered from 1. Node ids and partitions count through the whole cluster.
+"""
+
+from __future__ import annotations
+
+from math import ceil
+from typing import Protocol
+
+FIRST_CELL = 1
+
+
+class Layout(Protocol):
+    """Anything that has a size's numbers. Nodes and partitions are those of all cells together."""
+
+    @property
+    def nodes(self) -> int: ...
+
+    @property
+    def partitions(self) -> int: ...
+
+    @property
+    def replication_factor(self) -> int: ...
+
+    @property
+    def cells(self) -> int: ...
+
+
+def list_cells(size: Layout) -> range:
+    """Return the cells' numbers."""
+    return range(FIRST_CELL, size.cells + 1)
+
+
+def cell_of(size: Layout, node_id: int) -> int:
+    """Return a node's cell. Only a cluster of one cell can have more nodes than log servers."""
+    if size.cells == 1:
+        return FIRST_CELL
+    return node_id // size.replication_factor + 1
+
+
+def log_nodes_of(size: Layout, cell: int) -> range:
+    """Return the nodes that run a cell's log servers."""
+    return range((cell - 1) * size.replication_factor, cell * size.replication_factor)
+
+
+def partitions_of(size: Layout, cell: int) -> range:
+    """Return a cell's partitions."""
+    count = size.partitions // size.cells
+    return range((cell - 1) * count + 1, cell * count + 1)
+
+
+def count_cells(size: Layout, partitions: int) -> int:
+    """Return how many of the size's cells have any of the first `partitions` partitions."""
+    return min(size.cells, ceil(partitions * size.cells / size.partitions))

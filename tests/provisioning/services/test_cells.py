@@ -1,0 +1,196 @@
+"""Clusters of several cells through the services and the reconciler: growth, refusals, copies and usage."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from django.db import IntegrityError, transaction
+from django.db.models import F
+
+from billing.models import InstanceCount, InstanceCounter
+from billing.pricing.counts import hour_of
+from console.nodes import describe_nodes
+from provisioning import selectors, services
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import Lifecycle, ObservedUsage
+from provisioning.errors import NoCapacity
+from provisioning.models import Cluster, Orphan, Size
+from provisioning.services.orphans import preview_adoption
+from tenants.db_time import database_now
+from tests.provisioning.conftest import cluster_request, put_on_plan
+from tests.provisioning.helpers import (
+    create_backup,
+    create_healthy,
+    expect_error,
+    latest_operation,
+    reconcile_now,
+    reconcile_until_idle,
+    reloaded,
+)
+
+
+@pytest.fixture
+def create(alice, region):
+    """Return a function that creates a cluster. The size "2x3" has two cells, each with three nodes and partitions."""
+    put_on_plan(alice, "team")
+    for cells, each in ((2, 1), (3, 1), (2, 3)):
+        numbers = {"cells": cells, "nodes": cells * each, "partitions": cells * each, "replication_factor": each}
+        Size.objects.create(slug=f"{cells}x{each}", name="Cells", memory_mib=640, disk_mib=1024, **numbers)
+    return lambda size, **fields: create_healthy(alice, cluster_request(size=size, **fields))
+
+
+def target(person, cluster):
+    return {"actor": person.actor, "cluster_id": cluster.pk}
+
+
+def desired_of(cluster):
+    return selectors.desired_of(reloaded(cluster), lifecycle=Lifecycle.RUNNING)
+
+
+def resize(person, cluster, size):
+    services.resize_cluster(**target(person, cluster), size=size)
+    reconcile_until_idle(cluster)
+    return latest_operation(cluster, person)
+
+
+def test_a_new_cell_starts_after_the_rolling_restart_and_may_be_empty_only_until_it_serves(alice, region, create):
+    cluster = create("resilient")
+    preview = services.preview(services.resize_cluster, **target(alice, cluster), size="2x3")
+    assert preview.steps == [StepKind.ROLLING_RESTART, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY]
+    assert (preview.is_reversible, preview.interrupts_engine, preview.changes["cells"]) == (False, False, [1, 2])
+    operation = services.resize_cluster(**target(alice, cluster), size="2x3")
+
+    for _ in range(6):
+        reconcile_now(cluster)
+        assert selectors.cluster(alice.actor, cluster.pk).is_available
+    assert [node.cells for node in region.clusters[cluster.pk].nodes.values()] == [2, 2, 2]
+    assert desired_of(cluster).new_cells == 1
+    assert (
+        expect_error(services.cancel_operation, actor=alice.actor, operation_id=operation.pk).code == "not_cancellable"
+    )
+    reconcile_until_idle(cluster)
+
+    desired = desired_of(cluster)
+    assert latest_operation(cluster, alice).state == "succeeded"
+    assert (desired.new_cells, desired.size.partitions, desired.message_partitions) == (0, 6, 3)
+    adopted, _ = preview_adoption(Orphan(region=cluster.region, manifest=desired.manifest))
+    assert (adopted.layout, adopted.cells_with_data) == (reloaded(cluster).layout, 2)
+
+
+def test_a_single_node_gets_one_cell_after_another(alice, region, create):
+    cluster = create("small")
+    for cells in (2, 3):
+        assert resize(alice, cluster, f"{cells}x1").state == "succeeded"
+        assert len(region.clusters[cluster.pk].nodes) == reloaded(cluster).cells_with_data == cells
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "reason"),
+    [
+        ("3x1", "2x1", "It has 3 cells, and none can be removed."),
+        ("2x3", "resilient-6", "It has 2 cells, and none can be removed."),
+        ("2x1", "2x3", "Choose a size with more cells of the same shape."),
+        ("small", "2x3", "First resize it to a single cell of the new shape"),
+        ("resilient-plus", "2x3", "It has more nodes than replicas"),
+    ],
+)
+def test_a_refused_resize_says_why(alice, create, first, second, reason):
+    assert reason in expect_error(services.resize_cluster, **target(alice, create(first)), size=second).message
+
+
+@pytest.mark.parametrize("obstacle", ["monitors", "no room", "more nodes than replicas"])
+def test_a_growth_that_cannot_succeed_touches_nothing(alice, region, create, obstacle):
+    cluster = create("resilient")
+    nodes = region.clusters[cluster.pk].nodes
+    if obstacle == "monitors":
+        region.has_monitors = True
+    elif obstacle == "no room":
+        region.faults["reserve"] = [NoCapacity("No memory.")]
+    else:
+        nodes[3] = replace(nodes[0])
+    region.calls.clear()
+
+    assert obstacle in resize(alice, cluster, "2x3").error_message
+    assert (reloaded(cluster).size_id, reloaded(cluster).partitions, region.verbs()) == ("resilient", 3, [])
+
+
+def test_a_growth_needs_the_engines_word_about_monitors(alice, region, create):
+    cluster = create("small")
+    region.has_monitors = None
+    operation = services.resize_cluster(**target(alice, cluster), size="2x1")
+    reconcile_now(cluster, 2)
+    services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
+    assert "stop" not in region.verbs()
+
+    services.suspend_cluster(**target(alice, cluster))
+    assert "must be running" in expect_error(services.resize_cluster, **target(alice, cluster), size="2x1").message
+
+
+def test_an_older_database_retires_no_cell(alice, region, create):
+    cluster = create("resilient")
+    resize(alice, cluster, "2x3")
+    Cluster.objects.update(size="resilient", partitions=3, original_partitions=None, cells_with_data=1)
+    region.calls.clear()
+    reconcile_now(cluster, 2)
+
+    assert (resize(alice, cluster, "2x3").state, region.verbs()) == ("succeeded", [])
+    assert (reloaded(cluster).partitions, reloaded(cluster).cells_with_data) == (6, 2)
+
+
+def test_the_timeout_of_a_rolling_change_begins_again_with_each_node(alice, create):
+    cluster = create("2x3")
+    Size.objects.create(
+        slug="more", cells=2, nodes=6, partitions=6, replication_factor=3, memory_mib=640, disk_mib=2048
+    )
+    services.resize_cluster(**target(alice, cluster), size="more")
+    for _ in range(12):
+        reconcile_now(cluster)
+        Cluster.objects.update(rollout_deadline=F("rollout_deadline") - timedelta(minutes=5))
+    reconcile_until_idle(cluster)
+    assert latest_operation(cluster, alice).state == "succeeded"
+
+
+def test_a_copy_keeps_each_partition_in_its_cell(alice, create):
+    cluster = create("small")
+    before = create_backup(alice, cluster)
+    resize(alice, cluster, "2x1")
+    after = create_backup(alice, cluster)
+
+    for size in ("resilient", "2x3"):
+        assert (
+            "2 cells with 1 partition each" in expect_error(create, size=size, name="a", from_backup=after.pk).message
+        )
+    assert create("3x1", name="copy", from_backup=after.pk).cells_with_data == 3
+    tested = desired_of(services.drill_backup(actor=alice.actor, backup_id=before.pk).cluster)
+    assert (tested.size, tested.message_partitions) == (desired_of(cluster).size, 1)
+
+
+def test_usage_is_the_sum_of_all_cells_or_is_not_read(alice, region, create):
+    cluster = create("2x3")
+    hour, usage = hour_of(database_now()), region.clusters[cluster.pk].node_usage
+
+    def read(*counts):
+        usage.update({node_id: count and ObservedUsage(0, {hour: count}, {}) for node_id, count in enumerate(counts)})
+        Cluster.objects.update(usage_due_at=None)
+        reconcile_now(cluster)
+        return sum(row.instances for row in InstanceCount.objects.all())
+
+    assert read(4, 5, 5, None, 20, 19) == 25
+    assert read(90, 90, 90, None, None, None) == 25
+    assert read(90, 90, 90, 21, 21, 21) == 111
+
+    usage.update(dict.fromkeys((3, 4, 5)))
+    services.suspend_cluster(**target(alice, cluster))
+    reconcile_until_idle(cluster)
+    assert not InstanceCounter.objects.get().is_complete
+
+
+def test_a_node_is_shown_with_the_partitions_of_its_cell(alice, create):
+    rows = describe_nodes(selectors.cluster(alice.actor, create("2x3").pk), None).rows
+    assert [(row.cell, list(row.partitions)) for row in rows] == 3 * [(1, [1, 2, 3])] + 3 * [(2, [4, 5, 6])]
+
+
+def test_the_cells_of_a_size_in_use_are_fixed(create):
+    create("2x3")
+    with pytest.raises(IntegrityError), transaction.atomic():
+        Size.objects.filter(pk="2x3").update(cells=1)
