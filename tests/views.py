@@ -91,7 +91,7 @@ class ViewEngine:
         self.kafka = {"bootstrap_servers": f"localhost:{self.port}", "username": "ann", "password": "hidden-word"}
 
     @contextmanager
-    def running(self, release_folder=None):
+    def running(self, release_folder=None, further_options=()):
         chain, key = write_certificate(self._folder)
         self._publish([])
         options = {
@@ -103,6 +103,7 @@ class ViewEngine:
             "token-keys": self._folder / "keys.json",
             "audience": f"{self.audience_id}/1",
             "alert-delay": 1,
+            **dict(further_options),
         }
         program = (release_folder or provide_engine(locate().cache)) / "flowplane-engine"
         with subprocess.Popen([program, *(f"--{name}={value}" for name, value in options.items())]) as process:
@@ -274,7 +275,7 @@ class ViewEngine:
         with socket.socket() as probe:
             if probe.connect_ex(("127.0.0.1", self.port)):
                 return None
-        return self.request("GET", "/view/v1/repairs").json().get("view", {}).get("age_ms") == 0 or None
+        return self.request("GET", "/view/v1/alerts").json().get("view", {}).get("age_ms") == 0 or None
 
     def _publish(self, keys):
         draft = self._folder / "draft.json"

@@ -74,7 +74,8 @@ class ViewPage:
         """Return the view's answer. Empty parameters are left out."""
         target = "/".join(quote(str(part), safe="") for part in path)
         given = {name: value for name, value in parameters.items() if value}
-        return self.accept(workflows.query(self.actor, self.cluster, target, given, self.view_tokens))
+        answer = workflows.query(self.actor, self.cluster, target, given, self.view_tokens, may_lack_cells=True)
+        return self.accept(answer)
 
     def change(
         self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None, if_match: str | None = None
@@ -86,6 +87,10 @@ class ViewPage:
         """Return an answer with its times parsed, and note its age."""
         parsed: Json = _parse_times(answer)
         self.freshness = self.freshness or parsed.get("view")
+        if self.freshness and (missing := parsed.get("view", {}).get("missing_cells")):
+            # The first answer may have come from one cell alone.
+            cells = sorted({*self.freshness.get("missing_cells", ()), *missing})
+            self.freshness = self.freshness | {"state": "partial", "missing_cells": cells}
         return parsed
 
     def query_part(self, *path: object, **parameters: Any) -> Json:

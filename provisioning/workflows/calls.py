@@ -180,6 +180,9 @@ def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:
     if status == HTTPStatus.UNAUTHORIZED:
         return ViewUnreachable(_NOT_ACCEPTED, internal=internal)
     if status == HTTPStatus.NOT_IMPLEMENTED:
+        # The history runs, but refuses this request in a cluster with several cells.
+        if sentence and problem.get("title") == "UNIMPLEMENTED":
+            return NoView(sentence)
         return NoView("This cluster’s engine was started without its history. An operator can turn it on.")
     # A node also responds with 503 when its view is slow, and the request may then have arrived.
     if is_change and not (sentence and problem.get("title") == "NOT_CURRENT"):

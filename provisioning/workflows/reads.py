@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, urlencode
 
+from provisioning.errors import ViewUnreachable
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import ViewTokens, send
 from provisioning.workflows.contract import Json, find_read_route
@@ -20,8 +21,12 @@ def query(
     path: str,
     parameters: Mapping[str, str | Sequence[str]] | None = None,
     view_tokens: ViewTokens | None = None,
+    *,
+    may_lack_cells: bool = False,
 ) -> Json:
     """Return the view's response. `path` is relative to /view/v1/, with its variable part quoted. One statement.
+
+    Only a caller that shows `view.missing_cells` to its reader may pass `may_lack_cells`.
 
     Raises:
         NotPermitted: the actor may not read workflows, or the request needs `variables:read`.
@@ -39,4 +44,7 @@ def query(
         quote(path, safe="/%", errors="replace") + (f"?{encoded}" if encoded else ""),
         view_tokens=view_tokens,
     )
+    missing = response.get("view", {}).get("missing_cells")
+    if missing and not may_lack_cells:
+        raise ViewUnreachable(f"The history of cell {missing[0]} does not answer. Try again soon.")
     return add_backups(actor, cluster, response) if route.path.startswith("erasures") else response

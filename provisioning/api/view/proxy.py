@@ -111,7 +111,7 @@ def _read(view: LiveView, route: ViewRoute, cluster: selectors.ClusterDetail, na
         view.actor.require(permission)
     query, is_cut = dict(view.query), is_whole_list(route)
     page = {it: query.pop(it) for it in ("limit", "cursor") if is_cut and it in query}
-    result = workflows.query(view.actor, cluster, route.fill(quote(name, safe="")), query)
+    result = workflows.query(view.actor, cluster, route.fill(quote(name, safe="")), query, may_lack_cells=True)
     polling = KEEP_POLLING if route.id in _BUSY_STATES and result["state"] in _BUSY_STATES[route.id] else {}
     return Response(cut_page(result, **page) if is_cut else result, headers=_pass_etag(result) | polling)
 

@@ -44,7 +44,7 @@ _Request: TypeAlias = FeatureRequest[_View]
 route = Router[_Request](Since("1.8.0", "does not measure the performance of processes"), spread=Spread.FIRST_CELL)
 
 
-class _Part(msgspec.Struct):
+class _CellPerformance(msgspec.Struct):
     """What one cell knows. It may lack the wanted versions, if they are deleted.
 
     Attributes:
@@ -66,7 +66,7 @@ class _PackedPart(TypedDict):
     content: bytes
 
 
-def _read_part(request: _Request, query: schemas.PerformanceQuery) -> _Part:
+def _read_part(request: _Request, query: schemas.PerformanceQuery) -> _CellPerformance:
     database = request.database
     settings = _find_settings(request)
     if not request.may(Scope.READ_VARIABLES):
@@ -80,7 +80,7 @@ def _read_part(request: _Request, query: schemas.PerformanceQuery) -> _Part:
         show_business_keys(request, listed.slowest + listed.oldest)
     (horizon,) = database.execute("SELECT since FROM sum_horizon").fetchone()
     values = {it for (it,) in database.execute("SELECT value FROM split_values WHERE process_id = ?", (request.name,))}
-    return _Part(
+    return _CellPerformance(
         shown=shown,
         has_compared=_find_definition(request, query.compare) is not None,
         settings=settings,
@@ -97,7 +97,7 @@ def _pack_part(request: _Request, query: schemas.PerformanceQuery) -> _PackedPar
 
 
 def _merge_parts(request: _Request, packed: list[_PackedPart]) -> schemas.Performance:
-    decoder = msgspec.msgpack.Decoder(_Part, dec_hook=lambda _, content: Histogram.decode(content))
+    decoder = msgspec.msgpack.Decoder(_CellPerformance, dec_hook=lambda _, content: Histogram.decode(content))
     parts = [decoder.decode(it["content"]) for it in packed]
     return _describe(request, request.read_query(schemas.PerformanceQuery), parts)
 
@@ -108,7 +108,7 @@ def get_performance(request: _Request, query: schemas.PerformanceQuery) -> schem
     return _describe(request, query, [_read_part(request, query)])
 
 
-def _describe(request: _Request, query: schemas.PerformanceQuery, parts: list[_Part]) -> schemas.Performance:
+def _describe(request: _Request, query: schemas.PerformanceQuery, parts: list[_CellPerformance]) -> schemas.Performance:
     showing = next((part for part in parts if part.shown), parts[0])
     if showing.shown is None:
         raise _refuse_version(request, query.version)
@@ -142,7 +142,7 @@ def _add_versions(readings: dict[int, Reading], wanted: int | None) -> Reading:
     return sum((it for version, it in readings.items() if wanted in (None, version)), Reading())
 
 
-def _add_cells(parts: list[_Part]) -> dict[int, Reading]:
+def _add_cells(parts: list[_CellPerformance]) -> dict[int, Reading]:
     """A value for which one cell has no room would be counted too low, so it goes to the other values."""
     limits = [part.only_values for part in parts if part.only_values is not None]
     readings: defaultdict[int, Reading] = defaultdict(Reading)
