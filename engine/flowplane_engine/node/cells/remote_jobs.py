@@ -1,4 +1,4 @@
-"""The jobs of other cells, as this node's workers need them: which are on offer, and which have been answered."""
+"""The jobs of other cells, as this node's workers need them: which are offered, and which have been answered."""
 
 from __future__ import annotations
 
@@ -52,11 +52,11 @@ class RemoteJobs:
     A worker may complete a job through any node, so only the job's own cell knows whether the worker is keeping up.
 
     Attributes:
-        on_offer: called with a partition and a job type, when an offer is new or has changed.
+        notice_offer: called with a partition and a job type, when an offer is new or has changed.
     """
 
     def __init__(self, cells: OtherCells, read_ms: Callable[[], int]) -> None:
-        self.on_offer: Callable[[int, str], None] = lambda *_: None
+        self.notice_offer: Callable[[int, str], None] = lambda *_: None
         self._cells = cells
         self._read_ms = read_ms
         self._offers: dict[int, dict[str, JobOffer]] = {}
@@ -108,7 +108,7 @@ class RemoteJobs:
             self._offers[partition] = offers
             self._offered_at[partition] = {job_type: earlier.get(job_type, now) for job_type in offers}
         for job_type in offers:
-            self.on_offer(partition, job_type)
+            self.notice_offer(partition, job_type)
         return b""
 
     async def _check_until_closed(self, partition: int) -> None:

@@ -31,7 +31,7 @@ _MAX_PAUSE_SECONDS: Final = 0.5
 
 
 @dataclass(slots=True)
-class _Lane:
+class _Shipping:
     """The shipments to one receiver, for as long as the same node leads it in the same term."""
 
     leader: tuple[int, int]
@@ -46,7 +46,7 @@ class OutboxSender:
         self._cells = node.cells
         self._layout = node.layout
         self._replica = replica
-        self._lanes: dict[int, _Lane] = {}
+        self._shipping: dict[int, _Shipping] = {}
         self._is_sending = False
         self._sent: dict[int, int] = {}
         self._confirmed = asyncio.Event()
@@ -83,9 +83,9 @@ class OutboxSender:
             # The next leader's confirmations come through the log.
             self._wake_callers()
         elif earlier != replica.sent:
-            for receiver, lane in self._lanes.items():
+            for receiver, shipping in self._shipping.items():
                 if replica.sent[receiver] != earlier.get(receiver):
-                    lane.has_news.set()
+                    shipping.has_news.set()
             self._limit_pending()
 
     def _follow_leaders(self) -> None:
@@ -94,13 +94,13 @@ class OutboxSender:
         if self._is_sending:
             for receiver in self._sent.keys() & self._cells.leaders.keys():
                 leaders[receiver] = (self._cells.leaders[receiver], self._cells.partitions[receiver].term)
-        for receiver, lane in list(self._lanes.items()):
-            if lane.leader != leaders.get(receiver):
-                self._lanes.pop(receiver).task.cancel()
-        for receiver in leaders.keys() - self._lanes.keys():
-            lane = _Lane(leaders[receiver])
-            lane.task = asyncio.create_task(self._keep_shipping(receiver, lane))
-            self._lanes[receiver] = lane
+        for receiver, shipping in list(self._shipping.items()):
+            if shipping.leader != leaders.get(receiver):
+                self._shipping.pop(receiver).task.cancel()
+        for receiver in leaders.keys() - self._shipping.keys():
+            shipping = _Shipping(leaders[receiver])
+            shipping.task = asyncio.create_task(self._keep_shipping(receiver, shipping))
+            self._shipping[receiver] = shipping
         self._limit_pending()
         self._wake_callers()
 
@@ -111,11 +111,11 @@ class OutboxSender:
     def _limit_pending(self) -> None:
         self._replica.partition.has_full_outboxes = self.count_pending() >= MAX_PENDING
 
-    async def _keep_shipping(self, receiver: int, lane: _Lane) -> None:
+    async def _keep_shipping(self, receiver: int, shipping: _Shipping) -> None:
         """The first shipment goes out even if it is empty, so that a salvaged receiver is noticed."""
         pause = _FIRST_PAUSE_SECONDS
         while True:
-            lane.has_news.clear()
+            shipping.has_news.clear()
             try:
                 is_last = await self._ship(receiver)
             except (NotLeader, Unavailable, Overloaded, CommandFailed, PagesFailed):
@@ -124,7 +124,7 @@ class OutboxSender:
                 continue
             pause = _FIRST_PAUSE_SECONDS
             if is_last:
-                await lane.has_news.wait()
+                await shipping.has_news.wait()
 
     async def _ship(self, receiver: int) -> bool:
         """Ship the next requests, and return whether they were the last ones."""

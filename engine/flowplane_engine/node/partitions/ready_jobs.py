@@ -44,7 +44,7 @@ class ReadyJobs:
 
     def __init__(self, replicas: Mapping[int, Replica], remote: RemoteJobs) -> None:
         self.remote = remote
-        remote.on_offer = self._notice_offer
+        remote.notice_offer = self._notice_offer
         self.waiters = Waiters(self._offer)
         self.served_at_leaders: Mapping[int, Collection[int]] = {}
         self._replicas = replicas
