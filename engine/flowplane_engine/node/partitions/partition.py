@@ -42,6 +42,7 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
+_FULL_OUTBOXES = "Too much work waits for a cell that is down or behind. Try again when it has caught up."
 
 
 class Clock(Protocol):
@@ -242,7 +243,7 @@ class Partition:
             raise Overloaded(shortage.message)
         if is_growing and self.has_full_outboxes:
             self.counts.refusals += 1
-            raise Overloaded("Too much work waits for a cell that is down or behind. Try again when it has caught up.")
+            raise Overloaded(_FULL_OUTBOXES)
 
     def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.
@@ -257,8 +258,9 @@ class Partition:
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
         shortage = self._capacity.shortage
-        if shortage is not None or self.memory_limits.refusal:
-            self.memory_limits.refusal = "" if shortage is None else shortage.message
+        if shortage is not None or self.has_full_outboxes or self.memory_limits.refusal:
+            other_reason = _FULL_OUTBOXES if self.has_full_outboxes else ""
+            self.memory_limits.refusal = other_reason if shortage is None else shortage.message
             self.memory_limits.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
         self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)

@@ -82,12 +82,18 @@ def test_a_deployment_is_not_confirmed_while_a_cell_lacks_it(cluster):
 
 
 def test_full_outboxes_refuse_new_work_but_let_jobs_complete(cluster):
-    pay(cluster, start_orders(cluster, [0], on=1, home=1))
+    own = start_orders(cluster, [0], on=1, home=1)
     cluster.kill_cell(2)
     waiting = start_orders(cluster, range(10), on=1, home=2)
 
     with pytest.raises(grpc.RpcError, match="waits for a cell that is down"):
         cluster.nodes[0].create({"order": "one too many"})
+    gateway = cluster.nodes[0].gateway
+    with pytest.raises(grpc.RpcError, match="waits for a cell that is down"):
+        gateway.BroadcastSignal(pb.BroadcastSignalRequest(signalName="opened"))
+    with pytest.raises(grpc.RpcError, match="waits for a cell that is down"):
+        gateway.PublishMessage(pb.PublishMessageRequest(name="ordered", correlationKey=key_at(1, 2, 1)))
+    pay(cluster, own)
     assert [cluster.complete(job) for job in cluster.poll("pay")] == [True]
 
     cluster.start_cell(2)
