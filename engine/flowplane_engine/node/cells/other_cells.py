@@ -74,8 +74,8 @@ class OtherCells:
         return len(self.reports) == (self._layout.cells - 1) * self._layout.replicas
 
     def reaches(self, cell: int) -> bool:
-        """Return whether this node has a link with any node of a cell."""
-        return any(report.cell == cell for report in self.reports.values())
+        """Return whether this node has a link with a ready node of a cell. A cell without its majority has none."""
+        return any(report.cell == cell and report.is_ready for report in self.reports.values())
 
     def list_unreachable(self) -> list[int]:
         """Return the other cells that have a partition whose leader this node does not reach."""
