@@ -91,6 +91,10 @@ def compare(loads: Sequence[tuple[list[RunningNode], Load]], seconds: float, rou
 
 def measure_idle(*clusters: list[RunningNode]) -> list[CpuTimes]:
     """Return the CPU that the nodes and log servers of each new cluster use in a second."""
+    # An older cluster may idle already, and would then have less subtracted than the one that it is compared with.
+    for nodes in clusters:
+        for node in nodes:
+            node.end_idling()
     time.sleep(WARM_UP_SECONDS)
     readings = [_read_cpu(nodes) for nodes in clusters]
     time.sleep(_IDLE_SECONDS)

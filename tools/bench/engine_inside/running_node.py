@@ -154,6 +154,14 @@ class RunningNode:
         resources = [messages.Resource(name=f"{index}.bpmn", content=model) for index, model in enumerate(models)]
         self.call("DeployResource", messages.DeployResourceRequest(resources=resources), timeout=60)
 
+    def end_idling(self) -> None:
+        """Send a command that changes nothing, so that heartbeats and checks run as often as under load."""
+        try:
+            self.call("CompleteJob", messages.CompleteJobRequest(jobKey=1), timeout=60)
+        except grpc.RpcError as error:
+            if error.code() is not grpc.StatusCode.NOT_FOUND:
+                raise
+
     def cpu_seconds(self) -> float:
         """Return the CPU time of node and log server so far."""
         return cpu_seconds(self._list_engine())
