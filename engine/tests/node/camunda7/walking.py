@@ -5,10 +5,15 @@ import re
 from contextlib import contextmanager
 from random import Random
 
+from lxml import etree
 from tests.node.camunda7.generator import TOPIC, Generator, draw_start_variables, draw_variables
 from tests.node.rest.client import result_of
 
 MAX_STEPS = 25
+# The boundary events of a multi-instance subprocess belong to the whole loop, which is not interrupted.
+_DROPPED_MESSAGES = """//*[@attachedToRef][@attachedToRef =
+    //*[@id = $task]/ancestor::*[@triggeredByEvent = 'true'][*/@isInterrupting = 'true']
+    /parent::*[not(*[local-name() = 'multiInstanceLoopCharacteristics'])]/@id]/*/@messageRef"""
 
 
 class OracleCrashed(Exception):
@@ -49,7 +54,9 @@ def walk(api, seed):
     with running_instance(api, generated.files, variables) as instance:
         for _ in range(MAX_STEPS):
             tasks, shown = _read_tasks(api)
-            messages = sorted(item["eventName"] for item in api.get("event-subscription"))
+            dropped = list_dropped_messages(generated.files, tasks)
+            names = (item["eventName"] for item in api.get("event-subscription"))
+            messages = sorted(name for name in names if name not in dropped)
             yield request, shown | {"tasks": sorted(tasks), "messages": messages}
             # A second message to an event that does not interrupt would make tasks that cannot be told apart.
             choices = sorted(tasks) * 3 + [name for name in messages if name not in sent]
@@ -68,6 +75,18 @@ def walk(api, seed):
                 request = f"{chosen} with {variables}"
                 api.post("message", messageName=chosen, processVariables=variables)
         yield request, _read_result(api, instance)
+
+
+def list_dropped_messages(files, tasks):
+    """Return the messages at the boundary of each subprocess whose interrupting event subprocess has one of the tasks.
+
+    That Camunda 7 no longer waits for them is a documented difference.
+    """
+    dropped = set()
+    for root in map(etree.fromstring, files):
+        for task in tasks:
+            dropped.update(root.xpath(_DROPPED_MESSAGES, task=re.match(r"\w+", task)[0]))
+    return dropped
 
 
 def _read_tasks(api):
