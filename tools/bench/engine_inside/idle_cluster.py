@@ -19,7 +19,7 @@ from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.models import model
 from tools.bench.engine_inside.processes import read_cpu_clocks
 from tools.bench.engine_inside.running_cluster import running_cluster
-from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.engine_inside.running_node import START_SECONDS, RunningNode
 
 PAIRS = 3
 KILL_PAIRS = 5
@@ -35,8 +35,7 @@ def compare_idle_clusters(template: RunningNode, baseline: RunningNode) -> list[
     """Measure two clusters in alternating rounds. Each has a partition for each node, and has been used."""
     with running_cluster(template, NODES, NODES) as own, running_cluster(baseline, NODES, NODES) as earlier:
         clusters = [(nodes, _start_on_first_partition(nodes[0])) for nodes in (own, earlier)]
-        while any(node.read_status()["view"] != "current" for node in (*own, *earlier)):
-            time.sleep(1)
+        _wait_for_views([*own, *earlier])
         time.sleep(REST_SECONDS)
         shares = [[_measure_share(nodes) for nodes, _ in clusters] for _ in range(PAIRS)]
         from_idle = [_time_failover(nodes, key, nodes[0].find_leader()) for nodes, key in clusters]
@@ -61,6 +60,14 @@ def _start_on_first_partition(node: RunningNode) -> int:
         key: int = node.call("CreateProcessInstance", START, timeout=60).processInstanceKey
         if partition_of_key(key) == FIRST_PARTITION:
             return key
+
+
+def _wait_for_views(nodes: list[RunningNode]) -> None:
+    deadline = time.monotonic() + START_SECONDS
+    while any(node.read_status()["view"] != "current" for node in nodes):
+        if time.monotonic() > deadline:
+            raise RuntimeError("The views have not started. They have a low priority, so the machine may be too busy.")
+        time.sleep(1)
 
 
 def _measure_share(nodes: list[RunningNode]) -> float:
