@@ -1,13 +1,15 @@
 """What clients asked and were told, and the check of that against what the cluster has in the end."""
 
 from collections import Counter, defaultdict
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from itertools import combinations
 
 LOCK_SECONDS = 5.0
 # Nodes read the time in whole milliseconds, and learn it from each other.
 _CLOCK_TOLERANCE_SECONDS = 0.05
+# A restore to a time just after the beginning of a chain has all commands up to that chain's pause.
+RESTORE_TOLERANCE_SECONDS = 5.0
 
 
 class Outcome(StrEnum):
@@ -56,6 +58,17 @@ class History:
     def count(self, kind):
         done = [it for it in list(self.operations) if it.kind == kind and it.outcome is Outcome.DONE]
         return len({it.name for it in done} if kind == "start" else done)
+
+    def undo_after(self, moment):
+        """Note a restore to this time. Earlier commands keep their effects, and later ones must have none."""
+        kept = []
+        for operation in self.operations:
+            if operation.ended < moment - _CLOCK_TOLERANCE_SECONDS:
+                kept.append(operation)
+            elif operation.kind != "activate":
+                is_undone = operation.outcome is Outcome.REFUSED or operation.began > moment + RESTORE_TOLERANCE_SECONDS
+                kept.append(replace(operation, outcome=Outcome.REFUSED if is_undone else Outcome.UNKNOWN))
+        self.operations = kept
 
     def group(self, kind, attribute):
         groups = defaultdict(list)

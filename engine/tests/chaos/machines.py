@@ -2,6 +2,7 @@
 
 import subprocess
 from contextlib import suppress
+from itertools import count
 
 import httpx
 import psutil
@@ -53,6 +54,7 @@ class Machines(Cells):
         options = "--disk-reserve", str(self.RESERVE_BYTES // 2**20)
         super().__init__(folder, *options, cells=cells, partitions=len(NODES), replicas=len(NODES))
         self._restart_options = "--require-data", "yes"
+        self._timelines = count(1)
         hosts = cells * len(NODES)
         network = Network(hosts)
         self.router = Router(network.address, hosts)
@@ -71,8 +73,10 @@ class Machines(Cells):
                 environment={"FLOWPLANE_ENGINE_CLUSTER_SECRET": SECRET, "FLOWPLANE_ENGINE_VIEW": "yes"},
             )
             self._stack.push(self.nodes[node_id])
-        if checks_view:
+        if checks_view or cells > 1:
             self._connect_outside()
+        if cells > 1:
+            self.options += "--archive-interval", "20"
 
     def choose_address(self, option, node_id):
         return f"{Network.address(node_id)}:{_PORTS[option]}"
@@ -81,8 +85,8 @@ class Machines(Cells):
         """Give the nodes a receiver, a backup store and HTTP clients."""
         enter, address = self._stack.enter_context, Network.OWN_ADDRESS
         self.receiver = enter(Receiver(self.folder, address))
-        self._prefix = Prefix(enter(serving(self.folder, address)))
-        self.options += (*self._prefix.options, "--alert-delay", "1", "--webhook-networks", f"{address}/32")
+        self.prefix = Prefix(enter(serving(self.folder, address)))
+        self.options += (*self.prefix.options, "--alert-delay", "1", "--webhook-networks", f"{address}/32")
         urls = [f"http://{Network.address(node_id)}:{node.port}" for node_id, node in self.nodes.items()]
         self.http_clients = [enter(httpx.Client(base_url=url, trust_env=False)) for url in urls]
         for node in self.nodes.values():
@@ -93,7 +97,13 @@ class Machines(Cells):
             }
 
     def restore_at_next_start(self, backup):
-        self._restart_options = self._prefix.restoring(backup)
+        self._restart_options = self.prefix.restoring(backup, next(self._timelines))
+
+    def finish_restore(self):
+        """From now on, a node with an empty disk copies the others' data, and does not restore again."""
+        self._restart_options += "--require-data", "yes"
+        for node in self.nodes.values():
+            self.wait_until(lambda node=node: node.request("/previous/delete", "POST")[0] == 200)
 
     def disk(self, node_id):
         return self.folder / f"disk-{node_id}"

@@ -50,4 +50,13 @@ def test_random_faults_until_a_thousand_kills(tmp_path):
 @pytest.mark.timeout(4 * 3600)
 def test_random_faults_of_two_cells_until_two_hundred_kills(tmp_path):
     options = "--seed", os.environ.get("SEED") or "1", "--kills", os.environ.get("KILLS") or "200"
-    run(tmp_path, "lose_cell", "cut_between_cells", "freeze_cell", "--cells=2", "--pause=0.3", *options)
+    run(
+        tmp_path,
+        "lose_cell",
+        "cut_between_cells",
+        "freeze_cell",
+        "restore_amid_messages",
+        "--cells=2",
+        "--pause=0.3",
+        *options,
+    )

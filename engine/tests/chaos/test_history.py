@@ -64,3 +64,22 @@ def test_a_violation_is_found(operations, changes, violation):
 def test_a_second_instance_and_a_wrong_count_are_found():
     assert "a took effect 2 times" in check(orders=[ORDER, replace(ORDER, key=9)])[0]
     assert check(counts=[1, 1, 2]) == ["The nodes count [1, 1, 2] started instances, but there are 1."]
+
+
+@pytest.mark.parametrize(
+    ("notes", "violations"),
+    [
+        (["note"], []),
+        (["note", "during"], []),
+        ([], ["note was acknowledged, but is lost."]),
+        (["note", "during", "during"], ["during took effect 2 times, and was acknowledged 0 times."]),
+        (["note", "later"], ["later was refused, but took effect."]),
+    ],
+)
+def test_a_restore_must_keep_earlier_commands_and_undo_later_ones(notes, violations):
+    during = replace(PUBLISH, name="during", began=29, ended=31)
+    history = History([START, ACTIVATE, COMPLETE, PUBLISH, during, replace(PUBLISH, name="later", began=40, ended=41)])
+
+    history.undo_after(30)
+
+    assert find_violations(history, [replace(ORDER, notes=notes)], [1]) == violations

@@ -6,7 +6,7 @@ import threading
 import time
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import count
 
 import grpc
@@ -57,6 +57,7 @@ class Workload:
         self._recent_orders = deque(maxlen=10)
         self._orders_with_keys = []
         self._clients = []
+        self._turns = []
         self._began = time.monotonic()
         cluster.deploy(ORDER)
 
@@ -69,19 +70,32 @@ class Workload:
         """Each further client is a function to repeat, and its pause in seconds."""
         is_over = threading.Event()
 
-        def repeat(work, pause):
+        def repeat(turn, work, pause):
             while not is_over.wait(pause):
-                work()
+                with turn:
+                    work()
 
         clients = [(work, self._pause_seconds) for work in (self._start, self._pay, self._pay, self._note)] * 2
         clients += more_clients
+        self._turns = [threading.Lock() for _ in clients]
         with ThreadPoolExecutor(len(clients)) as pool:
-            self._clients = [pool.submit(repeat, *client) for client in clients]
+            self._clients = [pool.submit(repeat, turn, *it) for turn, it in zip(self._turns, clients, strict=True)]
             try:
                 yield
             finally:
                 is_over.set()
         self._check_clients()
+
+    @contextmanager
+    def going_back_to(self, moment):
+        """Hold the clients back while the cluster is restored to this time."""
+        with ExitStack() as stack:
+            for turn in self._turns:
+                stack.enter_context(turn)
+            self.history.undo_after(moment)
+            # A note for an order that was undone would have no receiver.
+            self._recent_orders.clear()
+            yield
 
     def wait_for_progress(self):
         """Wait until clients have started and paid further orders."""
