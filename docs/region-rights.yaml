@@ -40,6 +40,7 @@ rules:
     resources: [pods/proxy]
     verbs: [get, create]
   # For the logs on the operator site. The names keep other programs' logs closed; add more for larger sizes.
+  # A pod in a further cell is named after its cell and its node, such as engine-cell2-3.
   - apiGroups: [""]
     resources: [pods/log]
     resourceNames: [engine-0, engine-1, engine-2, engine-3, engine-4, engine-5, engine-6, engine-7, engine-8]

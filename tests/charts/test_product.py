@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from flowplane_shared import addresses
+from provisioning.backends.kubernetes.objects.names import node_of
 from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
 from tests.charts.product_cases import (
     ALL,
@@ -314,7 +315,7 @@ def permissions_of(role: Object) -> dict[str, set[str]]:
         is_log = "pods/log" in rule["resources"]
         assert rule.keys() == {"apiGroups", "resources", "verbs", *(["resourceNames"] if is_log else [])}
         if is_log:
-            assert {name.rstrip("0123456789") for name in rule["resourceNames"]} == {"engine-"}
+            assert all(node_of({"metadata": {"name": name}}) is not None for name in rule["resourceNames"])
         for resource in rule["resources"]:
             assert resource not in verbs
             verbs[resource] = set(rule["verbs"])

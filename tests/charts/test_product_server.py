@@ -174,6 +174,7 @@ def test_accounts_have_exactly_the_used_permissions(installed: Kubernetes, worke
 def test_only_the_clock_reads_logs_and_only_those_of_engines(installed: Kubernetes) -> None:
     for name, pod, error in (
         ("clock", "engine-98", "NotFound"),
+        ("clock", "engine-cell2-3", "NotFound"),
         ("clock", "web", "Forbidden"),
         ("worker", "engine-0", "Forbidden"),
     ):

@@ -80,7 +80,15 @@ rules:
   - apiGroups: [""]
     resources: [pods/log]
     # No admission policy applies to reading, so the names keep other programs' logs closed.
-    resourceNames: [{{ range until 99 }}{{ if . }}, {{ end }}engine-{{ . }}{{ end }}]
+    {{- $pods := list }}
+    {{- range until 99 }}{{ $pods = append $pods (printf "engine-%d" .) }}{{ end }}
+    {{- /* The pods of further cells, which have 1, 3 or 5 nodes. A cluster has at most 32 cells and 99 nodes. */}}
+    {{- range $nodes := list 1 3 5 }}
+    {{- range untilStep $nodes (int (mul $nodes (min 32 (div 99 $nodes)))) 1 }}
+    {{- $pods = append $pods (printf "engine-cell%d-%d" (add1 (div . $nodes)) .) }}
+    {{- end }}
+    {{- end }}
+    resourceNames: {{ uniq $pods | toJson }}
     verbs: [get]
 ---
 # For the watch process. It requests only metadata, but Kubernetes has no metadata-only permission.
