@@ -1,4 +1,4 @@
-"""Lets a process's regular checks run rarely and together while it has nothing to do. Each wake-up costs CPU time."""
+"""Lets a process's regular checks run rarely and together while it has nothing to do. Each run costs CPU time."""
 
 from __future__ import annotations
 

@@ -10,7 +10,6 @@ from flowplane_engine.core.records.events import (
     ConditionScheduled,
     IncidentReason,
     JobReleased,
-    MessageExpired,
     Step,
     TimerRepeated,
     WaitEnded,
@@ -57,6 +56,7 @@ class DueItems:
         execution: Execution,
     ) -> None:
         self._waits_for_memory = False
+        self._has_kept_messages = False
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -71,6 +71,7 @@ class DueItems:
         """Return when `process` has something to do, or earlier."""
         if (
             self._waits_for_memory
+            or (self._has_kept_messages and not self._tokens.budgets.memory_limits.lacks_subscriptions)
             or self._state.signals
             or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
         ):
@@ -88,6 +89,9 @@ class DueItems:
         may_go_on = start_slice(self._tokens)
         if self._waits_for_memory and self._tokens.budgets.memory_limits.max_growth is None:
             self._waits_for_memory = False
+            state.due.rebuild()
+        if self._has_kept_messages and not self._tokens.budgets.memory_limits.lacks_subscriptions:
+            self._has_kept_messages = False
             state.due.rebuild()
         while self._refused_starts:
             if (timer := state.waits.get(self._refused_starts.pop())) is not None:
@@ -130,7 +134,7 @@ class DueItems:
 
     def _process_item(self, key: int, due: int) -> None:
         if key in self._state.messages:
-            self._tokens.emit(MessageExpired(key))
+            self._has_kept_messages |= not self._messages.expire(self._state.messages[key])
             return
         wait = self._state.waits.get(key)
         if wait is None or wait.due != due:

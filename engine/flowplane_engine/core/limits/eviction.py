@@ -89,7 +89,9 @@ class Eviction:
         _evict([root for root in roots if root.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree)
         heavy = [root for root in roots if _HEAVY_BYTES < root.tree_size <= LARGE_BYTES]
         _evict(heavy, _read_size, 2 * self._full, pages.store_tree)
-        _evict(list(state.messages.values()), measure_message, self._budget // 2, pages.store_message)
+        # An expired message is due, so it would be loaded again at once.
+        unexpired = [message for message in state.messages.values() if message.expires_at > state.now]
+        _evict(unexpired, measure_message, self._budget // 2, pages.store_message)
         remote = [next(iter(by_key.values())) for by_key in state.remote_subscriptions.values() if len(by_key) == 1]
         _evict(remote, lambda _: MESSAGE_BYTES, self._budget // 4, pages.store_remote)
         self._harmless_bytes = self._measure() + self._budget // 8

@@ -70,6 +70,8 @@ class MemoryLimits:
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
         list_others: returns this node's replicas of the other partitions of its cell.
         find_common_format: returns the highest data format that all running nodes read.
+        lacks_subscriptions: another cell may have subscriptions that an outage has kept from this partition. Expired
+            messages that nobody has received are kept for those.
     """
 
     memory_bytes: int = 0
@@ -80,6 +82,8 @@ class MemoryLimits:
     list_others: Callable[[], Iterable[State]] = tuple
     find_common_format: Callable[[], int] = lambda: LATEST_FORMAT
     remote: RemotePartitions = _NO_OTHER_CELLS
+    has_other_cells: bool = False
+    lacks_subscriptions: bool = False
 
     @property
     def default_limits(self) -> Limits:

@@ -203,19 +203,20 @@ class Pages:
         if self.count("remote"):
             self.load_named("remote", *topic)
 
-    def load_messages(self, process_id: str, topic: Topic, after: int, count: int) -> None:
+    def load_messages(self, process_id: str, topic: Topic, after: int, count: int, at: int = 0) -> None:
         """Load the first `count` messages after a key that a process has not got, unless they are too large."""
         if topic[:1] not in self.count("messages"):
             return
-        # A read that begins after a key has its own cursor, because other reads need the messages that it skips.
-        if after:
-            reader = f"{process_id}/{after}"
+        # A read that begins after a key or at an earlier time has its own cursor, because it skips other messages.
+        if after or at:
+            reader = f"{process_id}/{after}/{at}"
         else:
             reader = process_id
         state = self._state
+        now = at or state.now
         cursor = max(self._cursors.get(topic, {}).get(reader, 0), after)
         in_memory = (
-            message.key for message in state.messages.list_new_for(process_id, topic) if message.expires_at > state.now
+            message.key for message in state.messages.list_new_for(process_id, topic) if message.expires_at > now
         )
         before = _find_last((key for key in in_memory if key > after), count)
         last_byte = self.loaded_bytes + MAX_LOADED_BYTES
@@ -227,7 +228,7 @@ class Pages:
             (row,) = self.read(key).messages
             cursor = key
             read += 1
-            if process_id not in row.received_by and row.expires_at > state.now:
+            if process_id not in row.received_by and row.expires_at > now:
                 self.take(key)
                 loaded += 1
         if read - loaded > FEW_ENTRIES:

@@ -29,14 +29,20 @@ class AddProcess(_Request, tag=1):
     has_job_priorities: bool = False
 
 
-class Subscribe(_Request, tag=2):
-    """An instance waits for a message that belongs to the receiver. `is_once`: the first message ends the wait."""
+class Subscribe(_Request, tag=2, omit_defaults=True):
+    """An instance waits for a message that belongs to the receiver.
+
+    Attributes:
+        is_once: the first message ends the wait.
+        opened_at: when the wait began; 0 in a cluster of one cell.
+    """
 
     key: int
     name: str
     correlation_key: str
     process_id: str
     is_once: bool
+    opened_at: int = 0
 
 
 class Unsubscribe(_Request, tag=3):

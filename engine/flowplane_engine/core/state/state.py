@@ -136,15 +136,15 @@ class State(WaitTables):
         return self.messages.get(key)
 
     def list_buffered(
-        self, process_id: str, topic: Topic, *, after: int = 0, count: int = FEW_ENTRIES
+        self, process_id: str, topic: Topic, *, after: int = 0, count: int = FEW_ENTRIES, at: int = 0
     ) -> Iterator[Message]:
-        """Return the unexpired messages after a key that a process has not got.
+        """Return the messages after a key that a process has not got, and that are unexpired `at` a time, or now.
 
         Beyond the first `count` messages or 8 MB, those on disk may be missing.
         """
-        self.pages.load_messages(process_id, topic, after, count)
+        self.pages.load_messages(process_id, topic, after, count, at)
         messages = self.messages.list_new_for(process_id, topic)
-        return (message for message in messages if message.key > after and message.expires_at > self.now)
+        return (message for message in messages if message.key > after and message.expires_at > (at or self.now))
 
     def find_holder(self, process_id: str, correlation_key: str) -> int | None:
         """Return the key of the running instance that a message with this correlation key has started."""

@@ -80,7 +80,8 @@ class MessageBroker:
                 "already and has not expired.",
             )
         state.pages.load_subscribers((name, correlation_key))
-        check_message(self._tokens, (name, correlation_key), variables, is_kept=ttl_ms > 0)
+        is_kept = ttl_ms > 0 or self._tokens.budgets.memory_limits.lacks_subscriptions
+        check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
         # One instance of each process gets it.
         processes = {
             *state.message_subscriptions.by_process((name, correlation_key)),
@@ -98,8 +99,15 @@ class MessageBroker:
         )
         self._offer(message, processes)
         if ttl_ms <= 0:
-            self._tokens.emit(MessageExpired(message.key))
+            self.expire(message)
         return message.key
+
+    def expire(self, message: Message) -> bool:
+        """Drop a message whose time is over, unless a delayed subscription may need it. Return whether it is gone."""
+        if self._tokens.budgets.memory_limits.lacks_subscriptions and not message.received_by:
+            return False
+        self._tokens.emit(MessageExpired(message.key))
+        return True
 
     def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
@@ -294,14 +302,19 @@ class MessageBroker:
     ) -> Iterable[Message]:
         """Return the messages that a subscription gets now. If it takes only one, the caller must stop after that."""
         if subscription.is_once:
-            return self._state.list_buffered(subscription.process_id, (subscription.name, subscription.correlation_key))
+            topic = (subscription.name, subscription.correlation_key)
+            at = self.backlogs.find_delayed_start(subscription)
+            return self._state.list_buffered(subscription.process_id, topic, at=at)
         return self.backlogs.take_portion(subscription, portion, after)
 
     # On the partition of the instance ---------------------------------------------------------------------------------
 
     def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
         if wait.key in self._state.waits:
-            self._tokens.send(home, Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once))
+            request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
+            if self._tokens.budgets.memory_limits.has_other_cells:
+                request.opened_at = self._state.now
+            self._tokens.send(home, request)
 
     def take_delivery(self, delivery: DeliverMessage) -> None:
         """Give a message from another partition to its subscription, or return it."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.requests import DeliverMessage, PartitionRequest
 from flowplane_engine.core.waits.backlogs import is_stopped
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
@@ -33,9 +34,13 @@ class ShipmentReceiver:
         self._replica = replica
         self._is_leading = False
         self._leaders: dict[int, int] = {}
-        # The senders that may have requests from the time without a link, and until when each is waited for.
+        # The senders that may have requests from a time without a link, and until when messages wait for each.
+        self._behind: set[int] = set()
         self._awaited: dict[int, float] = {}
         self._stopped: frozenset[int] = frozenset()
+        self._limits = replica.partition.memory_limits
+        self._limits.has_other_cells = True
+        self._limits.lacks_subscriptions = True
         replica.listeners.append(self._notice_change)
         node.cells.listeners.append(self._follow_leaders)
 
@@ -69,10 +74,13 @@ class ShipmentReceiver:
             received = await self._carry_out(shipment)
         except (Overloaded, CommandFailed) as error:
             raise Unavailable(str(error)) from None
-        if sender in self._awaited:
+        # The link may have ended meanwhile.
+        if sender in self._behind and sender in self._leaders:
             self._awaited[sender] = time.monotonic() + _CATCH_UP_SECONDS
             if shipment.is_last and received >= shipment.after:
                 del self._awaited[sender]
+                self._behind.remove(sender)
+                self._notice_change(self._replica)
         return ShipmentReceipt(received, partition.engine.state.format)
 
     async def _carry_out(self, shipment: Shipment) -> int:
@@ -102,12 +110,27 @@ class ShipmentReceiver:
     def _notice_change(self, replica: Replica) -> None:
         is_leading = replica.partition.accepts_commands
         if is_leading and not self._is_leading:
-            senders = replica.received.keys() - set(self._own_partitions)
-            self._awaited = dict.fromkeys(senders, time.monotonic() + _CATCH_UP_SECONDS)
+            self._behind = replica.received.keys() - set(self._own_partitions)
+            self._awaited = dict.fromkeys(self._behind, time.monotonic() + _CATCH_UP_SECONDS)
         self._is_leading = is_leading
+        if not is_leading or self._behind:
+            # A new leader expires messages before its first batch, so a follower must be prepared.
+            self._limits.lacks_subscriptions = True
+        elif self._limits.lacks_subscriptions and not self._has_remote_backlogs():
+            self._limits.lacks_subscriptions = False
+            replica.partition.request_commit()
+
+    def _has_remote_backlogs(self) -> bool:
+        """Return whether a subscription of another cell is still getting its messages in portions."""
+        moving = self._replica.state.backlogs.keys() - self._limits.remote.stopped_subscriptions
+        return any(partition_of_key(key) not in self._own_partitions for key in moving)
 
     def _follow_leaders(self) -> None:
-        for sender, leader in self._cells.leaders.items():
-            if leader != self._leaders.get(sender) and sender in self._replica.received:
-                self._awaited[sender] = time.monotonic() + _CATCH_UP_SECONDS
-        self._leaders = self._cells.leaders
+        leaders = self._cells.leaders
+        for sender in self._replica.received:
+            if leaders.get(sender) != self._leaders.get(sender):
+                self._behind.add(sender)
+                self._limits.lacks_subscriptions = True
+                if sender in leaders:
+                    self._awaited[sender] = time.monotonic() + _CATCH_UP_SECONDS
+        self._leaders = leaders

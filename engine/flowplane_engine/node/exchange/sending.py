@@ -14,6 +14,7 @@ from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.records.requests import Renumber
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
 from flowplane_engine.node.exchange.shipments import SHIPMENT_TOPIC, Shipment, ShipmentReceipt, decode_receipt, encode
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -28,6 +29,7 @@ _MAX_BYTES: Final = 1024 * 1024
 _RECEIPT_SECONDS: Final = 60.0
 _FIRST_PAUSE_SECONDS: Final = 0.02
 _MAX_PAUSE_SECONDS: Final = 0.5
+_FAILURE_PAUSE_SECONDS: Final = 5.0
 
 
 @dataclass(slots=True)
@@ -121,6 +123,10 @@ class OutboxSender:
             except (NotLeader, Unavailable, Overloaded, CommandFailed, PagesFailed):
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, _MAX_PAUSE_SECONDS)
+                continue
+            except Exception as error:  # noqa: BLE001 - nothing else would ship this outbox
+                logger.error("shipment_failed receiver=%d reason=%s", receiver, describe_failure(error))
+                await asyncio.sleep(_FAILURE_PAUSE_SECONDS)
                 continue
             pause = _FIRST_PAUSE_SECONDS
             if is_last:

@@ -70,6 +70,19 @@ def test_requests_wait_for_a_lost_cell_in_both_directions(cluster, lost, left):
     assert list_paid(cluster, in_lost_cell | waiting) == in_lost_cell | waiting
 
 
+def test_a_message_outlasts_its_time_to_live_while_its_subscription_is_held_up(cluster):
+    cluster.kill_cell(2)
+    orders = start_orders(cluster, range(2), on=1, home=2)
+    cluster.kill_cell(1)
+    cluster.start_cell(2)
+    pay(cluster, orders)
+    cluster.kill_cell(2)
+
+    cluster.start(1, 0)
+
+    assert list_paid(cluster, orders) == orders
+
+
 def test_a_deployment_is_not_confirmed_while_a_cell_lacks_it(cluster):
     with cluster.paused(1):
         with pytest.raises(grpc.RpcError, match="not on all partitions yet"):
