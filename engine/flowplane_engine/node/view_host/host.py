@@ -229,7 +229,10 @@ class ViewHost:
 
     async def _ask_active(self, request: ClientRequest | InboundRequest | Appended | ReadSenderKeys) -> bytes:
         """Ask the active view, after waiting for its election if needed. A read is repeated if that view fails."""
-        self._node.idling.note_work()
+        # The views also ask each other regularly without any client, which would keep every cell from idling.
+        is_between_views = isinstance(request, ClientRequest) and request.cell and not request.merged_at
+        if not is_between_views:
+            self._node.idling.note_work()
         deadline = time.monotonic() + RESPONSE_SECONDS
         while time.monotonic() < deadline:
             active: int | None = self._node.layout.node_id
