@@ -90,10 +90,15 @@ def select_incidents(request: ViewRequest, wanted: parameters.InstanceQuery) -> 
         values.append(wanted.message)
     if wanted.incident:
         conditions.append(f"key IN ({', '.join(map(str, wanted.incident))})")
-    for stall in request.view.stalls.find(request.now) if wanted.stall else ():
-        if stall.id == wanted.stall and stall.tokens and stall.tokens.table == "incidents":
-            conditions.append(stall.tokens.condition)
-            values += stall.tokens.values
+    if wanted.stall:
+        stalls = [it for it in request.view.stalls.find(request.now) if it.id == wanted.stall]
+        if not stalls:
+            # It may have ended since a retry chose its instances. Their other incidents are not meant.
+            conditions.append("0")
+        for stall in stalls:
+            if stall.tokens and stall.tokens.table == "incidents":
+                conditions.append(stall.tokens.condition)
+                values += stall.tokens.values
     if conditions:
         return (" AND ".join(["ended_at IS NULL", *conditions]), values)
     return None

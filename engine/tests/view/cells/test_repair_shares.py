@@ -1,6 +1,7 @@
 """A repair covers all cells, and a cell that fails delays its share but never loses or doubles it."""
 
 import asyncio
+import json
 
 import pytest
 from flowplane_engine.protocol.messages import Response
@@ -77,6 +78,27 @@ def test_a_batch_operation_is_one_in_every_state(orders, route, conditions):
         (batch,) = compare(orders, "POST /batch-operations/search", filter={"state": state})["items"]
         assert batch["operationsTotalCount"] == len(compare(orders, ITEMS)["items"]) > 1
     compare(orders, "POST /process-instances/search", filter={"batchOperationKey": key})
+
+
+def test_a_retry_takes_no_other_incident_if_its_problem_ends_while_the_cells_are_asked(orders, monkeypatch):
+    (stall,) = orders.several.ask("stalls", reason="incident")["items"]
+    send, view = orders.several.send, orders.several.views[2]
+
+    async def replace_incident(call, at=1):
+        if (call.cell, call.rest_route) == (2, "POST /repair-plans"):
+            (incident,) = view.database.execute("SELECT key FROM incidents").fetchone()
+            (job,) = view.database.execute("SELECT key FROM waits WHERE kind = 'job' AND state = 'blocked'").fetchone()
+            orders.do(2, "update_job_retries", job, 1)
+            orders.do(2, "resolve_incident", incident)
+            orders.fail(2, "pay", "The card was charged twice")
+            view.stalls.forget()
+        return await send(call, at)
+
+    monkeypatch.setattr(orders.several, "send", replace_incident)
+    orders.several.ask("repairs", method="POST", body={"action": {"type": "retry"}, "filter": {"stall": stall["id"]}})
+
+    (action,) = view.database.execute("SELECT action FROM repairs").fetchone()
+    assert json.loads(action).get("incidents") == []
 
 
 def test_another_cell_checks_the_scopes_of_the_client(orders):
