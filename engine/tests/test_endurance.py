@@ -8,9 +8,11 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from tools.bench.engine_inside.endurance.faults import MissingProcess, list_faults
 from tools.bench.engine_inside.endurance.ledger import Ledger
 from tools.bench.engine_inside.endurance.samples import Sample, compare_quarters
 from tools.bench.engine_inside.figures import Figure
+from tools.bench.engine_inside.running_node import RunningNode
 
 
 def test_only_an_acknowledged_order_that_never_finishes_is_lost():
@@ -36,10 +38,29 @@ def test_a_job_that_is_activated_after_its_completion_is_a_loss():
 
 def test_restarted_nodes_do_not_hide_the_growth_of_the_node_that_kept_running():
     memory_by_quarter = [(10, 10, 10), (100, 100, 100), (500, 500, 500), (120, 90, 90)]
-    samples = [Sample(10 + 25 * it, memory, [50] * 3, [60] * 3) for it, memory in enumerate(memory_by_quarter)]
+    samples = [
+        Sample(10 + 25 * it, memory, [50] * 3, [60] * 3, store_mb=70) for it, memory in enumerate(memory_by_quarter)
+    ]
     missed = [(it.what, it.value) for it in compare_quarters(samples, 100) if not it.is_met]
     assert missed == [("memory of node 0, which never restarts", pytest.approx(1.2))]
     assert not any(it.is_met for it in compare_quarters(samples[:3], 100))
+
+
+@pytest.mark.parametrize("store_by_quarter", [(50, 100, 150, 200), (0, 0, 0, 0)])
+def test_a_backup_store_that_grows_or_stays_empty_misses_its_goal(store_by_quarter):
+    samples = [Sample(10 + 25 * it, [40], [50], [60], store_mb=size) for it, size in enumerate(store_by_quarter)]
+    assert [it.what for it in compare_quarters(samples, 100) if not it.is_met] == ["size of the backup store"]
+
+
+def test_no_fault_claims_to_have_hit_a_node_that_had_crashed(tmp_path):
+    crashed = RunningNode(["false"], tmp_path)
+    crashed.launch()
+    crashed.kill()
+    causes = [cause for description, cause in list_faults([crashed] * 3, None) if "store" not in description]
+    assert len(causes) == 5
+    for cause in causes:
+        with pytest.raises(MissingProcess):
+            cause()
 
 
 @pytest.mark.faults

@@ -39,6 +39,8 @@ async def _run(folder: Path, options: argparse.Namespace) -> list[Figure]:
     rate = options.rate
     if rate is None:
         capacity = await _measure_capacity(template, options)
+        if not capacity:
+            raise RuntimeError(f"No order has finished. The nodes' logs are in {folder}.")
         print(f"The capacity is {capacity:.0f} orders a second.")
         rate = capacity / 2
     print(f"The load is {rate:.0f} orders a second, each with a message, a timer and three jobs.\n")

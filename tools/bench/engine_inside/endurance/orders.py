@@ -29,6 +29,7 @@ _ALREADY_EXISTS = 6
 _CALLERS = 64
 # Each order waits a second for its timer, so the capacity shows only with this many at a time.
 _SATURATING_ORDERS = 3_000
+_MAX_MEASURING_SECONDS = 180
 
 
 class Orders:
@@ -60,13 +61,21 @@ class Orders:
                 task.cancel()
 
     async def measure_capacity(self, seconds: float) -> float:
-        """Start orders as fast as they finish, and return their rate after a warm-up of half that time."""
+        """Start orders as fast as they finish, and return their rate over at least this time, after a warm-up."""
         for _ in range(_CALLERS):
             self._spawn(self._saturate())
-        await asyncio.sleep(seconds / 2)
+        await self._measure_rate(seconds / 2, _SATURATING_ORDERS)
+        # On a slow machine, the open orders finish in waves. A short time would see only a part of one wave.
+        return await self._measure_rate(seconds, 2 * _SATURATING_ORDERS)
+
+    async def _measure_rate(self, min_seconds: float, min_orders: int) -> float:
+        began_at = time.monotonic()
         finished_before = self.ledger.finished
-        await asyncio.sleep(seconds)
-        return (self.ledger.finished - finished_before) / seconds
+        await asyncio.sleep(min_seconds)
+        deadline = began_at + _MAX_MEASURING_SECONDS
+        while self.ledger.finished - finished_before < min_orders and time.monotonic() < deadline:
+            await asyncio.sleep(0.1)
+        return (self.ledger.finished - finished_before) / (time.monotonic() - began_at)
 
     async def hold_rate(self, rate: float, seconds: float) -> None:
         """Start orders by the clock, so that a slow cluster does not get less work."""

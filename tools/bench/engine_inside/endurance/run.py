@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from array import array
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from http.client import HTTPException
 from itertools import count, cycle, pairwise
@@ -13,7 +13,7 @@ from itertools import count, cycle, pairwise
 from tests.node.backup.store import Store
 
 from tools.bench.engine_inside.endurance.backups import Backups
-from tools.bench.engine_inside.endurance.faults import list_faults
+from tools.bench.engine_inside.endurance.faults import MissingProcess, list_faults
 from tools.bench.engine_inside.endurance.orders import Orders
 from tools.bench.engine_inside.endurance.samples import HEADER, Sample, compare_quarters, format_row
 from tools.bench.engine_inside.events.client import ViewClient
@@ -38,6 +38,7 @@ class Run:
         self._backups = backups
         self._orders = orders
         self._samples: list[Sample] = []
+        self._missed_faults: list[str] = []
         self._began_at = time.monotonic()
 
     async def hold(self, rate: float, seconds: float, fault_seconds: float) -> list[Figure]:
@@ -69,9 +70,16 @@ class Run:
             if quarter % 2:
                 await asyncio.to_thread(self._backups.renew, self._nodes[0], fault_seconds / 2)
             elif quarter % 4:
-                description, cause = next(faults)
-                print(f"| {self._elapsed / 60:.1f} | {description} |")
-                await asyncio.to_thread(cause)
+                await asyncio.to_thread(self._cause_fault, *next(faults))
+
+    def _cause_fault(self, description: str, cause: Callable[[], None]) -> None:
+        minute = self._elapsed / 60
+        try:
+            cause()
+        except MissingProcess as missing:
+            self._missed_faults.append(str(missing))
+            description = f"A fault was left out. {missing}"
+        print(f"| {minute:.1f} | {description} |")
 
     async def _measure(self, seconds: float) -> None:
         printed = 0
@@ -130,6 +138,7 @@ class Run:
             Figure("orders accepted", accepted, _MIN_ACCEPTED_PERCENT, "%", "without retries", is_at_most=False),
             Figure("searches answered", answered, _MIN_ACCEPTED_PERCENT, "%", "without retries", is_at_most=False),
             Figure("backups that failed", len(failures), 0, "backups", backups),
+            Figure("faults that were left out", len(self._missed_faults), 0, "faults", " ".join(self._missed_faults)),
         ]
 
     def _judge_trimming(self) -> list[Figure]:

@@ -63,7 +63,7 @@ def _format_worst(values: Sequence[float | None], factor: int) -> str:
 
 
 def compare_quarters(samples: Sequence[Sample], seconds: float) -> list[Figure]:
-    """Compare means, because a node's disk and memory rise and fall with each snapshot."""
+    """Compare means, because the values rise and fall with each snapshot and each cleanup."""
     second = [it for it in samples if seconds / 4 <= it.elapsed_seconds < seconds / 2]
     last = [it for it in samples if seconds * 3 / 4 <= it.elapsed_seconds]
 
@@ -73,12 +73,13 @@ def compare_quarters(samples: Sequence[Sample], seconds: float) -> list[Figure]:
         earlier = fmean(map(read, second))
         later = fmean(map(read, last))
         method = f"{later:,.0f} {unit} in the last quarter, {earlier:,.0f} in the second"
-        return Figure(what, later / earlier, MAX_GROWTH, "x", method)
+        return Figure(what, later / earlier if earlier else float("inf"), MAX_GROWTH, "x", method)
 
     return [
         compare("memory of all nodes", "MB", lambda it: sum(it.memory_mb)),
         compare("memory of node 0, which never restarts", "MB", lambda it: it.memory_mb[0]),
         compare("disk of all nodes", "MB", lambda it: sum(it.disk_mb)),
+        compare("size of the backup store", "MB", lambda it: it.store_mb),
         compare("open files of all nodes", "files", lambda it: sum(it.open_files)),
         compare("open files of node 0", "files", lambda it: it.open_files[0]),
     ]
