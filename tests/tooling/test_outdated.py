@@ -1,11 +1,14 @@
 """The report lists advisories and outdated pins, and never takes a failed look-up for a clean result."""
 
 import json
+import subprocess
 import zipfile
 
 import pytest
 
 from embedded.errors import SetupError
+from tests.provisioning.backends.apiserver import Reply, scripted
+from tools.release import tags
 from tools.release.pins import Pin
 from tools.release.report import find_advisories, print_report
 
@@ -60,3 +63,49 @@ def test_the_scanner_reads_each_kind_of_lock_and_needs_its_database(tmp_path, mo
 
     found = {(name, advisory) for name, _, advisory in find_advisories(tmp_path, ["--offline"])}
     assert found == {(name, f"TEST-{ecosystem}") for ecosystem, names in AFFECTED.items() for name in names}
+
+
+@pytest.mark.parametrize(
+    ("pinned", "served", "newest"),
+    [
+        ("16", "9 16 16.4 17beta1 17-alpine latest", "16"),
+        ("3.0", "3 3.0 3.9 3.10.1", "3.10"),
+        ("22-trixie-slim", "22-trixie-slim 24.1-trixie-slim 26-alpine", "24-trixie-slim"),
+        ("v5", "v5 v6.0.1", "v6"),
+    ],
+)
+def test_a_tag_is_compared_within_its_variant_and_precision(pinned, served, newest):
+    assert tags.compare_tags("name", pinned, served.split()).newest == newest
+
+
+@pytest.mark.parametrize("pinned", ["latest", "16-slim"])
+def test_a_tag_that_cannot_be_compared_does_not_count_as_current(pinned):
+    with pytest.raises(SetupError, match=pinned):
+        tags.compare_tags("name", pinned, ["latest", "16"])
+
+
+def test_the_base_images_and_those_of_the_chart_are_found():
+    assert set(dict(tags.find_images())) == {"debian", "node", "haproxy", "postgres", "redis", "rclone/rclone"}
+
+
+@pytest.mark.product
+def test_git_lists_the_tags_of_each_action(tmp_path):
+    for name in dict(tags.find_actions()):
+        (tmp_path / name).mkdir(parents=True)
+        script = "git init --quiet && git update-ref refs/tags/v99.1.0 $(git write-tree)"
+        subprocess.run(["sh", "-c", script], cwd=tmp_path / name, check=True)
+    newest = {pin.name: pin.newest for pin in tags.list_action_pins(tmp_path, tmp_path.as_uri())}
+    assert newest["actions/checkout"] == "v99"
+
+
+@pytest.mark.servers
+def test_skopeo_lists_the_tags_of_each_image(tmp_path, monkeypatch):
+    served = [tag for _, tag in tags.find_images()]
+    with scripted(Reply(body={"tags": [*served, "99-slim"]})) as server:
+        registry = f"127.0.0.1:{server.port}"
+        settings = tmp_path / ".config/containers/registries.conf"
+        settings.parent.mkdir(parents=True)
+        settings.write_text(f'[[registry]]\nlocation = "{registry}"\ninsecure = true\n')
+        monkeypatch.setenv("HOME", str(tmp_path))
+        newest = {pin.name: pin.newest for pin in tags.list_image_pins(tmp_path, f"{registry}/")}
+    assert newest["debian"] == "99-slim"

@@ -15,7 +15,7 @@ from embedded.installing import log_server
 from embedded.installing.conda import provide_prefix
 from embedded.processes import run_as_command
 from embedded.setup import CHECKOUT
-from tools.release import pins
+from tools.release import pins, tags
 
 Row = tuple[str, str, str]
 ListPins = Callable[[Path], Iterable[pins.Pin]]
@@ -24,6 +24,8 @@ ECOSYSTEMS: dict[str, ListPins] = {
     "npm": pins.list_npm_pins,
     "Go": pins.list_go_pins,
     "conda-forge": pins.list_conda_pins,
+    "images": tags.list_image_pins,
+    "GitHub Actions": tags.list_action_pins,
 }
 
 
