@@ -2,7 +2,6 @@ from __future__ import annotations
 
 import json
 import tarfile
-from hashlib import sha256
 from pathlib import Path
 
 from tools.testbed.oci import Image, write_archive, write_layer
@@ -46,13 +45,3 @@ def test_images_share_a_layer_and_carry_their_names(tmp_path: Path) -> None:
     ]
     # One layer, and a configuration and a manifest for each.
     assert sum(1 for name in names if name.startswith("blobs/")) == 5
-
-
-def test_an_archive_without_a_layer_describes_the_same_image(tmp_path: Path) -> None:
-    layer = write_layer(tmp_path / "layer.tar", [(tree(tmp_path / "tree"), "/opt")])
-    images = [Image("localhost/one:1", [layer])]
-    write_archive(tmp_path / "whole.tar", images)
-    write_archive(tmp_path / "thin.tar", images, without=[layer])
-    with tarfile.open(tmp_path / "whole.tar") as whole, tarfile.open(tmp_path / "thin.tar") as thin:
-        differing = set(whole.getnames()) ^ set(thin.getnames())
-    assert differing == {f"blobs/sha256/{sha256(layer.read_bytes()).hexdigest()}"}

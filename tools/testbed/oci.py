@@ -79,9 +79,9 @@ def _add(layer: tarfile.TarFile, path: Path, destination: str) -> None:
         layer.addfile(member, content)
 
 
-def write_archive(target: Path, images: Iterable[Image], *, without: Iterable[Path] = ()) -> None:
-    """Write an archive for containerd to import. `without` lists layers that it will already have."""
-    digests = {layer: f"sha256:{_hash_file(layer)}" for layer in without}
+def write_archive(target: Path, images: Iterable[Image]) -> None:
+    """Write an archive for containerd to import."""
+    digests: dict[Path, str] = {}
     manifests = []
     with tarfile.open(target, "w") as archive:
         _put(archive, "oci-layout", json.dumps({"imageLayoutVersion": "1.0.0"}).encode())
