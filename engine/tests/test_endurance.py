@@ -10,6 +10,7 @@ import pytest
 
 from tools.bench.engine_inside.endurance.faults import MissingProcess, list_faults
 from tools.bench.engine_inside.endurance.ledger import Ledger
+from tools.bench.engine_inside.endurance.orders import compute_padding
 from tools.bench.engine_inside.endurance.samples import Sample, compare_quarters
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.running_node import RunningNode
@@ -50,6 +51,11 @@ def test_restarted_nodes_do_not_hide_the_growth_of_the_node_that_kept_running():
 def test_a_backup_store_that_grows_or_stays_empty_misses_its_goal(store_by_quarter):
     samples = [Sample(10 + 25 * it, [40], [50], [60], store_mb=size) for it, size in enumerate(store_by_quarter)]
     assert [it.what for it in compare_quarters(samples, 100) if not it.is_met] == ["size of the backup store"]
+
+
+def test_only_a_slow_load_is_padded_to_fill_the_history_in_the_first_quarter():
+    assert compute_padding(500) == 0
+    assert 5 * compute_padding(5) * 15 * 60 > 64e6
 
 
 def test_no_fault_claims_to_have_hit_a_node_that_had_crashed(tmp_path):

@@ -14,7 +14,7 @@ import uvloop
 from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, serving
 
 from tools.bench.engine_inside.endurance.backups import Backups
-from tools.bench.engine_inside.endurance.orders import Orders
+from tools.bench.engine_inside.endurance.orders import Orders, compute_padding
 from tools.bench.engine_inside.endurance.run import Run
 from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.engine_inside.running_cluster import running_cluster
@@ -43,7 +43,8 @@ async def _run(folder: Path, options: argparse.Namespace) -> list[Figure]:
             raise RuntimeError(f"No order has finished. The nodes' logs are in {folder}.")
         print(f"The capacity is {capacity:.0f} orders a second.")
         rate = capacity / 2
-    print(f"The load is {rate:.0f} orders a second, each with a message, a timer and three jobs.\n")
+    print(f"The load is {rate:.0f} orders a second, each with a message, a timer and three jobs.")
+    print(f"Each order has {compute_padding(rate):,} bytes of padding, so that the limits are reached in time.\n")
     os.environ.update(FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY=ACCESS_KEY, FLOWPLANE_ENGINE_BACKUP_SECRET_KEY=SECRET_KEY)
     (folder / "store").mkdir()
     with serving(folder / "store") as store:

@@ -30,6 +30,16 @@ _CALLERS = 64
 # Each order waits a second for its timer, so the capacity shows only with this many at a time.
 _SATURATING_ORDERS = 3_000
 _MAX_MEASURING_SECONDS = 180
+# This fills the log and the history within the first quarter of an hour. Until they are full, they rightly grow.
+_MIN_BYTES_PER_SECOND = 120_000
+_PLAIN_ORDER_BYTES = 1_000
+_MAX_PADDING_BYTES = 50_000
+
+
+def compute_padding(rate: float) -> int:
+    """Return how many bytes each order needs in addition, so that a slow machine reaches the limits too."""
+    missing = int(_MIN_BYTES_PER_SECOND / rate) - _PLAIN_ORDER_BYTES
+    return min(max(missing, 0), _MAX_PADDING_BYTES)
 
 
 class Orders:
@@ -45,6 +55,7 @@ class Orders:
         self._group = tasks
         self._tasks: set[asyncio.Task[None]] = set()
         self._clients: list[LightClient] = []
+        self._variables = VARIABLES
 
     @classmethod
     @asynccontextmanager
@@ -79,6 +90,8 @@ class Orders:
 
     async def hold_rate(self, rate: float, seconds: float) -> None:
         """Start orders by the clock, so that a slow cluster does not get less work."""
+        if padding := compute_padding(rate):
+            self._variables = json.dumps({**json.loads(VARIABLES), "padding": "x" * padding})
         began_at = time.monotonic()
         offered = 0
         while (elapsed := time.monotonic() - began_at) < seconds:
@@ -102,7 +115,7 @@ class Orders:
 
     async def _place_order(self) -> None:
         number = self.ledger.open_order()
-        variables = VARIABLES.replace(ORDER_ID, str(number))
+        variables = self._variables.replace(ORDER_ID, str(number))
         start = messages.CreateProcessInstanceRequest(bpmnProcessId=_PROCESS, version=-1, variables=variables)
         sent_at = time.monotonic()
         is_acknowledged = await self._call("CreateProcessInstance", start)
@@ -146,7 +159,9 @@ class Orders:
             await client.close()
 
     async def _stream_jobs(self, client: LightClient, job_type: str) -> None:
-        request = messages.StreamActivatedJobsRequest(type=job_type, worker="endurance", timeout=_JOB_TIMEOUT_MS)
+        request = messages.StreamActivatedJobsRequest(
+            type=job_type, worker="endurance", timeout=_JOB_TIMEOUT_MS, fetchVariable=["orderId"]
+        )
         await client.read("StreamActivatedJobs", request, self._take_job)
         raise ConnectionError("The node has ended a job stream.")
 
