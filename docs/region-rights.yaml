@@ -27,10 +27,11 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
-  # A deletion report names the volumes that outlast their claims.
+  # A deletion report names the volumes that outlast their claims. A self-test patches its own volume's reclaim policy.
+  # You can omit "patch". A StorageClass with reclaimPolicy Retain then keeps that volume.
   - apiGroups: [""]
     resources: [persistentvolumes]
-    verbs: [get, list]
+    verbs: [get, list, patch]
   # A patch expands a volume.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]

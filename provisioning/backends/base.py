@@ -74,6 +74,9 @@ class RegionProbes(Protocol):
         This creates resources under the cluster id `neighbor_id`, which the caller must delete.
         """
 
+    def discard_volumes(self, test_id: UUID) -> None:
+        """Let the region delete the volumes that it has created for a self-test, although it would retain them."""
+
 
 @runtime_checkable
 class HasProbes(Protocol):

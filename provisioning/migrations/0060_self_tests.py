@@ -1,9 +1,9 @@
 """Records the self-tests of regions."""
 
-import uuid
-
 from django.db import migrations, models
 from django.db.models.functions import Now
+
+from provisioning.models.self_tests import generate_test_id
 
 
 class Migration(migrations.Migration):
@@ -13,7 +13,7 @@ class Migration(migrations.Migration):
         migrations.CreateModel(
             name="SelfTest",
             fields=[
-                ("id", models.UUIDField(default=uuid.uuid4, editable=False, primary_key=True, serialize=False)),
+                ("id", models.UUIDField(default=generate_test_id, editable=False, primary_key=True, serialize=False)),
                 ("created_at", models.DateTimeField(db_default=Now(), editable=False)),
                 ("lease_expires_at", models.DateTimeField(null=True)),
                 ("checks_ended_at", models.DateTimeField(null=True)),

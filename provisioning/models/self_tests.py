@@ -12,10 +12,19 @@ from provisioning.domain.self_tests import Check, CheckResult, judge
 from provisioning.models.catalogue import Region
 
 
+def generate_test_id() -> uuid.UUID:
+    """Return a random UUID of the custom version 8, whereas the teams' clusters have version 4.
+
+    That is how the admission policy in Flowplane's chart recognizes the only volumes that Flowplane may change.
+    """
+    digits = uuid.uuid4().hex
+    return uuid.UUID(f"{digits[:12]}8{digits[13:]}")
+
+
 class SelfTest(models.Model):
     """One test of a region. Its id is also that of its temporary cluster, which has no row and no organization."""
 
-    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    id = models.UUIDField(primary_key=True, default=generate_test_id, editable=False)
     # This has no constraint, because the previous release deletes regions and does not know this table.
     region = models.ForeignKey(Region, on_delete=models.CASCADE, related_name="self_tests", db_constraint=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)

@@ -49,7 +49,7 @@ USED_PERMISSIONS = {
     "secrets": {"get", "list", "create", "patch", "delete"},
     "statefulsets": {"get", "list", "create", "patch", "delete"},
     "persistentvolumeclaims": {"list", "patch", "delete"},
-    "persistentvolumes": {"get", "list"},
+    "persistentvolumes": {"get", "list", "patch"},
     "pods": {"list", "delete"},
     "pods/proxy": {"get", "create"},
     "events": {"list"},

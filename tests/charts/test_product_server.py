@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from uuid import uuid4
 
 import pytest
 
+from provisioning.models.self_tests import generate_test_id
 from tests.charts import cases
 from tests.charts.cases import Object, run_helm
 from tests.charts.dry_run import assert_stored_unchanged
@@ -247,6 +249,36 @@ def test_an_engines_namespace_stays_restricted(engine: Account) -> None:
         assert "restricted" in engine.refusal("patch", "namespace", ENGINE, "--type=merge", "-p", change)
     unrestricted = json.dumps(namespace_named("fp-open", **MANAGED_LABELS))
     assert "restricted" in engine.refusal("create", "--validate=false", "-f", "-", objects=unrestricted)
+
+
+@pytest.mark.parametrize("owner", ["self-test", "team", "operator"])
+def test_only_the_reclaim_policy_of_a_self_tests_volume_can_be_changed(worker: Account, owner: str) -> None:
+    cluster_id = uuid4() if owner == "team" else generate_test_id()
+    claim = {"namespace": f"fp-{cluster_id}", "name": "data-engine-0", "uid": str(uuid4())}
+    name = "provided-disk" if owner == "operator" else f"pvc-{claim['uid']}"
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "1Gi"},
+        "csi": {"driver": "absent.example", "volumeHandle": name},
+        "claimRef": claim,
+        "persistentVolumeReclaimPolicy": "Retain",
+    }
+    volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec}
+    worker.cluster.apply(json.dumps(volume))
+
+    def patch(metadata: Object, **changes: object) -> str:
+        change = json.dumps({"metadata": metadata, "spec": {"persistentVolumeReclaimPolicy": "Delete", **changes}})
+        return output_or_error(worker, "patch", "pv", name, "--dry-run=server", "--type=merge", "-p", change)
+
+    refusal = "only if a self-test has created it"
+    try:
+        assert ("patched" if owner == "self-test" else refusal) in patch({})
+        assert refusal in patch({}, claimRef={"namespace": FOREIGN_NAMESPACE})
+        assert refusal in patch({}, claimRef=None)
+        assert refusal in patch({"annotations": {"pv.kubernetes.io/provisioned-by": "another"}})
+        assert refusal in patch({"finalizers": None})
+    finally:
+        worker.cluster.kubectl("delete", "pv", name)
 
 
 def test_uninstall_keeps_engines_and_region_state(installed: Kubernetes, engine: Account, helm: str) -> None:

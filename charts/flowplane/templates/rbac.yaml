@@ -24,10 +24,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, delete]
-  # A deletion report names the volumes that outlast their claims.
+  # A deletion report names the volumes that outlast their claims. A self-test patches its own volume's reclaim policy.
   - apiGroups: [""]
     resources: [persistentvolumes]
-    verbs: [get, list]
+    verbs: [get, list, patch]
   # A patch expands a volume.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
@@ -172,6 +172,8 @@ spec:
   variables:
     - name: isNamespace
       expression: request.resource.group == "" && request.resource.resource == "namespaces"
+    - name: isVolume
+      expression: request.resource.group == "" && request.resource.resource == "persistentvolumes"
     - name: place
       expression: >-
         !variables.isNamespace ? request.namespace :
@@ -185,7 +187,7 @@ spec:
         variables.isNamespace && request.operation in ["CREATE", "UPDATE"] ? object.metadata.?labels.orValue({}) : {}
   validations:
     - expression: >-
-        variables.place.startsWith("fp-") || variables.place == "flowplane-system" &&
+        variables.isVolume || variables.place.startsWith("fp-") || variables.place == "flowplane-system" &&
         (variables.isNamespace && request.operation == "CREATE" ||
         request.resource.group == "" && request.resource.resource == "configmaps")
       message: Flowplane writes to the namespaces of engine clusters only, and ConfigMaps to flowplane-system.
@@ -197,6 +199,16 @@ spec:
         !variables.isNamespace || request.operation == "DELETE" || variables.place == "flowplane-system" ||
         variables.after[?"pod-security.kubernetes.io/enforce"].orValue("") == "restricted"
       message: The namespace of an engine cluster must enforce the Pod Security Standard "restricted".
+    # Only a self-test's id is a UUID of version 8, so the teams' retained volumes stay out of Flowplane's reach.
+    - expression: >-
+        !variables.isVolume || request.operation == "UPDATE" &&
+        oldObject.spec.?claimRef.?namespace.orValue("").matches("^fp-[0-9a-f]{8}-[0-9a-f]{4}-8") &&
+        oldObject.metadata.name.endsWith(oldObject.spec.claimRef.uid) &&
+        object.spec.persistentVolumeReclaimPolicy == "Delete" && size(object.spec) == size(oldObject.spec) &&
+        object.spec.all(key, key == "persistentVolumeReclaimPolicy" || object.spec[?key] == oldObject.spec[?key]) &&
+        object.metadata.all(key, key == "managedFields" || object.metadata[?key] == oldObject.metadata[?key]) &&
+        oldObject.metadata.all(key, key in object.metadata)
+      message: Flowplane may change a volume only if a self-test has created it, and only to the reclaim policy Delete.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

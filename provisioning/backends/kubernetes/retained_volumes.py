@@ -1,4 +1,4 @@
-"""Find the volumes that outlast their claims. Flowplane only reads volumes: retaining them is the operator's choice."""
+"""Find the volumes that outlast their claims. Retaining a team's volumes is the operator's choice."""
 
 from __future__ import annotations
 

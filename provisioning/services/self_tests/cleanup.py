@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from common.errors import ControlPlaneError, Temporary
+from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor
 from provisioning.backends.base import ClusterBackend, HasProbes
 from provisioning.backends.engine.stores.cleanup import StoreFolder
@@ -26,15 +26,16 @@ def delete_resources(test: SelfTest, waiter: Waiter) -> CheckResult:
         with suppress(NoBackupStore):
             folder = StoreFolder(backend.bucket(), test.pk)
             waiter.at_most(BRIEF_SECONDS).retry(lambda: _empty(folder))
-        retained = waiter.retry(lambda: _list_retained_volumes(test, backend))
+        retained = waiter.retry(lambda: _delete_volumes(test, backend))
     except ControlPlaneError as error:
         return describe_failure(test, Check.CLEANUP, error)
     if retained:
         return CheckResult(
             Check.CLEANUP,
             Outcome.WARNING,
-            f"The region retains these volumes, and Flowplane may not delete volumes: {', '.join(retained)}.",
-            "Set their persistentVolumeReclaimPolicy to Delete. They got their policy from storage.className.",
+            f"The region has not deleted these volumes: {', '.join(retained)}.",
+            "Delete or reuse them yourself. Flowplane deletes only volumes that a driver has created for the test, "
+            "and needs the permission to patch persistentvolumes for that.",
         )
     return CheckResult(Check.CLEANUP, Outcome.PASSED, "The temporary cluster, its data and its backup are gone.")
 
@@ -53,7 +54,12 @@ def _empty(folder: StoreFolder) -> None:
         raise Temporary("The store still has objects of the temporary cluster.")
 
 
-def _list_retained_volumes(test: SelfTest, backend: ClusterBackend) -> list[str]:
+def _delete_volumes(test: SelfTest, backend: ClusterBackend) -> list[str]:
+    """Return the names of the volumes that stay."""
+    if isinstance(backend, HasProbes):
+        # An operator may withhold this permission. The volume then stays, and the result names it.
+        with suppress(Permanent):
+            backend.probes.discard_volumes(test.pk)
     volumes = [volume for volume in backend.list_volumes() if volume.cluster_id == test.pk]
     for volume in volumes:
         if not volume.is_retained:

@@ -55,6 +55,7 @@ rules:
   verbs:
   - get
   - list
+  - patch
 - apiGroups:
   - ''
   resources:
@@ -596,6 +597,8 @@ spec:
   variables:
   - name: isNamespace
     expression: request.resource.group == "" && request.resource.resource == "namespaces"
+  - name: isVolume
+    expression: request.resource.group == "" && request.resource.resource == "persistentvolumes"
   - name: place
     expression: '!variables.isNamespace ? request.namespace : request.operation == "DELETE" ? request.name : object.metadata.name'
   - name: before
@@ -605,8 +608,8 @@ spec:
     expression: 'variables.isNamespace && request.operation in ["CREATE", "UPDATE"] ? object.metadata.?labels.orValue({})
       : {}'
   validations:
-  - expression: variables.place.startsWith("fp-") || variables.place == "flowplane-system" && (variables.isNamespace && request.operation
-      == "CREATE" || request.resource.group == "" && request.resource.resource == "configmaps")
+  - expression: variables.isVolume || variables.place.startsWith("fp-") || variables.place == "flowplane-system" && (variables.isNamespace
+      && request.operation == "CREATE" || request.resource.group == "" && request.resource.resource == "configmaps")
     message: Flowplane writes to the namespaces of engine clusters only, and ConfigMaps to flowplane-system.
   - expression: '!variables.isNamespace || request.operation == "CREATE" || variables.before[?"app.kubernetes.io/managed-by"].orValue("")
       == "flowplane"'
@@ -614,6 +617,12 @@ spec:
   - expression: '!variables.isNamespace || request.operation == "DELETE" || variables.place == "flowplane-system" || variables.after[?"pod-security.kubernetes.io/enforce"].orValue("")
       == "restricted"'
     message: The namespace of an engine cluster must enforce the Pod Security Standard "restricted".
+  - expression: '!variables.isVolume || request.operation == "UPDATE" && oldObject.spec.?claimRef.?namespace.orValue("").matches("^fp-[0-9a-f]{8}-[0-9a-f]{4}-8")
+      && oldObject.metadata.name.endsWith(oldObject.spec.claimRef.uid) && object.spec.persistentVolumeReclaimPolicy == "Delete"
+      && size(object.spec) == size(oldObject.spec) && object.spec.all(key, key == "persistentVolumeReclaimPolicy" || object.spec[?key]
+      == oldObject.spec[?key]) && object.metadata.all(key, key == "managedFields" || object.metadata[?key] == oldObject.metadata[?key])
+      && oldObject.metadata.all(key, key in object.metadata)'
+    message: Flowplane may change a volume only if a self-test has created it, and only to the reclaim policy Delete.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

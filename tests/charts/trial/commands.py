@@ -9,6 +9,8 @@ from embedded.setup import CHECKOUT
 
 PAGE = (CHECKOUT / "docs/start/kubernetes.md").read_text()
 LOAD, INSTALL, FORWARD, INSTALL_CLIENT, GREET, CHECK, UPGRADE, REMOVE = re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL)
+(SELF_TEST,) = re.findall(r"^kubectl .* --self-test", (CHECKOUT / "docs/admin/regions.md").read_text(), re.MULTILINE)
+(CREATE_OPERATOR,) = re.findall(r"`(kubectl .* operator create .*)`", PAGE)
 # An archive holds only its image's name, and a loader appends that to the file `loaded`.
 IMAGE_TOOLS = {
     "docker": 'case "$1" in build) test -f "$3" ;; save) echo "$4" > "$3" ;; *) exit 1 ;; esac',

@@ -39,6 +39,7 @@ IMAGES = {
     "trial": {"postgres": {"image": SERVERS}, "redis": {"image": SERVERS}, "store": {"image": STORE}},
 }
 WAIT_SECONDS = 600
+REGION_PAGES = "/operator/provisioning/region/trial"
 
 
 @dataclass(frozen=True)
@@ -176,6 +177,51 @@ def test_a_backup_completes(reader: Customer, cluster: str) -> None:
 
 def test_the_region_passes_its_check(terminal: Terminal, cluster: str) -> None:
     terminal.run(commands.CHECK)
+
+
+@pytest.fixture(scope="module")
+def operator(terminal: Terminal) -> Customer:
+    password = secrets.token_hex(16)
+    terminal.run(f"echo {password} | {commands.CREATE_OPERATOR} --password-stdin")
+    person = Customer(CONSOLE)
+    assert person.submit("/accounts/login/", login=commands.CREATE_OPERATOR.split()[-1], password=password)
+    return person
+
+
+@pytest.fixture
+def retaining_by_default(kubernetes: Kubernetes) -> Iterator[None]:
+    """Of several default StorageClasses, Kubernetes uses the newest."""
+    metadata = {"name": "retaining-default", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    standard = kubernetes.get("storageclass/standard")
+    kubernetes.apply(json.dumps({**standard, "metadata": metadata, "reclaimPolicy": "Retain"}))
+    yield
+    kubernetes.kubectl("delete", "storageclass/retaining-default")
+
+
+@pytest.mark.usefixtures("retaining_by_default")
+@pytest.mark.parametrize("trigger", ["button", "command"])
+def test_the_self_test_fits_into_the_clocks_pod_and_leaves_nothing(
+    kubernetes: Kubernetes, terminal: Terminal, operator: Customer, trigger: str
+) -> None:
+    def list_objects() -> set[str]:
+        return set(kubernetes.kubectl("get", "namespaces,persistentvolumes", "-o", "name").split())
+
+    def read_results() -> dict[str, str]:
+        row = r'<td class="nowrap">(.+)</td>\s*<td><span class="state[^>]*>(.+)</span>'
+        return dict(re.findall(row, operator.page(f"{REGION_PAGES}/change/").partition('id="self-test"')[2]))
+
+    before = list_objects()
+    if trigger == "button":
+        assert "Test region" in operator.page(f"{REGION_PAGES}/change/")
+        assert operator.submit(f"{REGION_PAGES}/actions/self-test/", reason="A new region", _confirmed="yes")
+    else:
+        terminal.run(commands.SELF_TEST)
+    assert eventually(lambda: "Cleanup" in read_results(), seconds=2 * WAIT_SECONDS), read_results()
+    others = {check: outcome for check, outcome in read_results().items() if outcome != "Passed"}
+    assert others == dict.fromkeys(("Scoped key", "Address", "Certificate"), "Warning")
+    assert list_objects() <= before | {"namespace/flowplane-system"}
+    (clock,) = kubernetes.inside("flowplane").get("pods", "-l", "app.kubernetes.io/component=clock")["items"]
+    assert {status["restartCount"] for status in clock["status"]["containerStatuses"]} == {0}
 
 
 def test_an_upgrade_keeps_secrets_sessions_and_credentials(

@@ -1,5 +1,6 @@
 """Self-tests of a Kubernetes region with real pods, under the documented role."""
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -38,8 +39,17 @@ def configure(add_region, sound, kubernetes):
     assert not KubernetesBackend(sound).bucket().cluster_ids()
 
 
-def test_a_sound_region_passes(configure):
-    configure()
+@pytest.fixture
+def retaining_class(kubernetes):
+    """The name of a StorageClass that keeps volumes, as the chart recommends."""
+    standard = kubernetes.get("storageclass/standard")
+    kubernetes.apply(json.dumps({**standard, "metadata": {"name": "retaining"}, "reclaimPolicy": "Retain"}))
+    yield "retaining"
+    kubernetes.kubectl("delete", "storageclass/retaining")
+
+
+def test_a_sound_region_passes_and_retains_no_volume(retaining_class, configure):
+    configure(storage={"className": retaining_class})
     test = run_self_test("north")
     # rclone has no token service.
     assert [result.check for result in test.checks if result.outcome != "passed"] == ["scoped_key"]

@@ -168,8 +168,9 @@ def test_a_cleanup_that_fails_for_a_day_leaves_an_orphan(region, monkeypatch):
     assert Orphan.objects.get().cluster_id == test.pk
 
 
-def test_a_retained_volume_is_named(region, pretend):
+def test_a_volume_that_flowplane_may_not_delete_is_named(region, pretend):
     def retain():
+        region.probes = Mock(discard_volumes=Mock(side_effect=Permanent("Flowplane is not allowed.")))
         region.volumes.append(FoundVolume("pvc-1", SelfTest.objects.get().pk, is_retained=True))
 
     cleanup = runs.run_now(pretend, after("start", retain)).checks[-1]

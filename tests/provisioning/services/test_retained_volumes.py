@@ -4,11 +4,14 @@ from dataclasses import replace
 from uuid import uuid4
 
 import pytest
+from django.conf import settings
 
 from common.errors import Conflict
 from provisioning import services
 from provisioning.backends.base import FoundVolume
+from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.retained_volumes import list_claimed_volumes
+from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.models import Orphan
 from provisioning.reconciler import periodic
 from provisioning.services import deletion_reports, orphans
@@ -97,3 +100,23 @@ def test_kubernetes_tells_which_volumes_stay(tmp_path, status, policy, phase, is
     with scripted(Reply(body=claims), by_path={"/api/v1/persistentvolumes/pvc-1": Reply(status, volume)}) as server:
         found = list_claimed_volumes(client_of(kubeconfig(tmp_path, server.port)), cluster_id)
     assert found == [FoundVolume("pvc-1", cluster_id, is_retained, is_released=phase == "Released")]
+
+
+def test_a_self_test_discards_neither_a_teams_volume_nor_a_provided_disk(tmp_path):
+    def build_volume(name, cluster_id, claim_uid):
+        claim = {"namespace": f"fp-{cluster_id}", "uid": claim_uid}
+        return {"metadata": {"name": name}, "spec": {"persistentVolumeReclaimPolicy": "Retain", "claimRef": claim}}
+
+    test_id = uuid4()
+    volumes = [
+        build_volume("pvc-1", uuid4(), "1"),
+        build_volume("pvc-2", test_id, "2"),
+        build_volume("disk", test_id, "3"),
+    ]
+    with scripted(Reply(body={"items": volumes})) as server:
+        region = KubernetesSettings(
+            "r", kubeconfig(tmp_path, server.port), settings.CHART, settings.CA_CERT_FILE, settings.CA_KEY_FILE
+        )
+        KubernetesBackend(region).probes.discard_volumes(test_id)
+    patched = [request.path.partition("?")[0] for request in server.requests if request.method == "PATCH"]
+    assert patched == ["/api/v1/persistentvolumes/pvc-2"]

@@ -13,7 +13,7 @@ from provisioning.backends.kubernetes.checks.image_checks import apply_check, bu
 from provisioning.backends.kubernetes.checks.preflight import check_management_port, check_region
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.namespaces import extra_metadata
-from provisioning.backends.kubernetes.objects.kinds import EVENT, NETWORK_POLICY, Object, name_in
+from provisioning.backends.kubernetes.objects.kinds import EVENT, NETWORK_POLICY, VOLUME, Object, name_in
 from provisioning.backends.kubernetes.objects.names import CLUSTER, MANAGEMENT_PORT, namespace_of
 from provisioning.backends.kubernetes.objects.pods import Pod, format_message
 from provisioning.backends.kubernetes.objects.values import value_at
@@ -81,6 +81,15 @@ class KubernetesProbes:
         _, pods = apply_check(self.api, self.settings, namespace_of(neighbor_id), wanted)
         return self._read_result(next(iter(pods), Pod({})), namespace_of(neighbor_id))
 
+    def discard_volumes(self, test_id: UUID) -> None:
+        """See `RegionProbes`."""
+        for volume in self.api.find(VOLUME).items:
+            claim = value_at(volume, "spec.claimRef") or {}
+            is_retained = value_at(volume, "spec.persistentVolumeReclaimPolicy") == "Retain"
+            # A driver names a new volume after its claim. Any other volume is a disk that the operator has provided.
+            if is_retained and claim.get("namespace") == namespace_of(test_id) and _is_named_after(volume, claim):
+                self.api.merge(VOLUME, "", name_in(volume), {"spec": {"persistentVolumeReclaimPolicy": "Delete"}})
+
     def _read_result(self, pod: Pod, namespace: str) -> str:
         status = pod.last_termination.get("exitCode")
         if status == _ISOLATED_EXIT:
@@ -105,3 +114,7 @@ class KubernetesProbes:
             "metadata": {"name": "self-test", **extra_metadata(self.settings.values, neighbor_id)},
             "spec": {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [rule]},
         }
+
+
+def _is_named_after(volume: Object, claim: Object) -> bool:
+    return "uid" in claim and name_in(volume).endswith(claim["uid"])
