@@ -27,9 +27,11 @@ _CONNECTION_SECONDS = (240, 360)
 _MAX_UNFINISHED = 10_000
 _ALREADY_EXISTS = 6
 _CALLERS = 64
-# Each order waits a second for its timer, so the capacity shows only with this many at a time.
-_SATURATING_ORDERS = 3_000
-_MAX_MEASURING_SECONDS = 180
+# Each order waits a second for its timer, so the capacity shows only with several seconds' worth of open orders.
+# With far more, as a fixed number would be on a slow machine, hardly any order finishes during the measurement.
+_SATURATING_SECONDS = 5
+_MIN_SATURATING_ORDERS = 100
+_WARM_UP_ROUNDS = 5
 # This fills the log and the history within the first quarter of an hour. Until they are full, they rightly grow.
 _MIN_BYTES_PER_SECOND = 120_000
 _PLAIN_ORDER_BYTES = 1_000
@@ -56,6 +58,7 @@ class Orders:
         self._tasks: set[asyncio.Task[None]] = set()
         self._clients: list[LightClient] = []
         self._variables = VARIABLES
+        self._saturating_orders = _MIN_SATURATING_ORDERS
 
     @classmethod
     @asynccontextmanager
@@ -72,20 +75,18 @@ class Orders:
                 task.cancel()
 
     async def measure_capacity(self, seconds: float) -> float:
-        """Start orders as fast as they finish, and return their rate over at least this time, after a warm-up."""
+        """Start orders as fast as they finish, and return their rate over this time, after a warm-up."""
         for _ in range(_CALLERS):
             self._spawn(self._saturate())
-        await self._measure_rate(seconds / 2, _SATURATING_ORDERS)
-        # On a slow machine, the open orders finish in waves. A short time would see only a part of one wave.
-        return await self._measure_rate(seconds, 2 * _SATURATING_ORDERS)
+        for _ in range(_WARM_UP_ROUNDS):
+            rate = await self._measure_rate(_SATURATING_SECONDS)
+            self._saturating_orders = max(_MIN_SATURATING_ORDERS, round(rate * _SATURATING_SECONDS))
+        return await self._measure_rate(seconds)
 
-    async def _measure_rate(self, min_seconds: float, min_orders: int) -> float:
+    async def _measure_rate(self, seconds: float) -> float:
         began_at = time.monotonic()
         finished_before = self.ledger.finished
-        await asyncio.sleep(min_seconds)
-        deadline = began_at + _MAX_MEASURING_SECONDS
-        while self.ledger.finished - finished_before < min_orders and time.monotonic() < deadline:
-            await asyncio.sleep(0.1)
+        await asyncio.sleep(seconds)
         return (self.ledger.finished - finished_before) / (time.monotonic() - began_at)
 
     async def hold_rate(self, rate: float, seconds: float) -> None:
@@ -108,7 +109,7 @@ class Orders:
 
     async def _saturate(self) -> None:
         while True:
-            if len(self.ledger.unfinished) < _SATURATING_ORDERS:
+            if len(self.ledger.unfinished) < self._saturating_orders:
                 await self._place_order()
             else:
                 await asyncio.sleep(0.05)
