@@ -86,6 +86,7 @@ def test_a_minute_with_a_killed_node_loses_nothing_and_admits_that_it_reached_no
         )
     assert "Node 1 is killed" in run.stdout, run.stderr
     assert "| acknowledged and lost | 0 commands |" in run.stdout, run.stderr
+    assert " of 0 acknowledged orders" not in run.stdout
     assert "| backups that failed | 0 backups |" in run.stdout
     assert "| the log was trimmed | 0 times |" in run.stdout
     assert run.returncode == 1

@@ -35,7 +35,8 @@ _WARM_UP_ROUNDS = 5
 # This fills the log and the history within the first quarter of an hour. Until they are full, they rightly grow.
 _MIN_BYTES_PER_SECOND = 120_000
 _PLAIN_ORDER_BYTES = 1_000
-_MAX_PADDING_BYTES = 50_000
+# The light client sends a request as one HTTP/2 frame, which holds 16 KiB.
+_MAX_PADDING_BYTES = 16_000
 
 
 def compute_padding(rate: float) -> int:
