@@ -102,9 +102,14 @@ class Connection(asyncio.Protocol):
         for timer in (self._watch_timer, self._close_timer):
             if timer is not None:
                 timer.cancel()
-        self._writer.close()
+        self._release_transport()
         self._calls.drop_all()
         self._on_idle()
+
+    def _release_transport(self) -> None:
+        """Let go of the TLS buffers. This object is in a reference cycle, and a node seldom collects garbage."""
+        self._writer.close()
+        self._transport = None
 
     def pause_writing(self) -> None:
         """Stop sending data until the client has read more."""
@@ -238,6 +243,8 @@ class Connection(asyncio.Protocol):
             assert self._watch_timer is not None
             self._watch_timer.cancel()
             self._on_http1(self, self._transport, self._preface)
+            self._preface = b""
+            self._release_transport()
             return b""
         rest = self._preface[len(frames.CLIENT_PREFACE) :]
         self._preface = None

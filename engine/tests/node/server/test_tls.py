@@ -1,7 +1,9 @@
 """TLS termination, with certificates that are replaced while the server runs."""
 
+import gc
 import socket
 import ssl
+import tracemalloc
 
 import grpc
 import pytest
@@ -49,6 +51,44 @@ def test_calls_and_streams_pass_through_tls(files):
     with Service(certificate=files.read()) as service, connect(service, certificate) as client:
         assert client.echo(BytesValue(value=text)).value == text
         assert len(list(client.count(Int32Value(value=2000)))) == 2000
+
+
+@pytest.fixture
+def traced_without_collection():
+    """A node collects garbage only after 50,000 new objects, so hundreds of closed connections can pile up."""
+    gc.disable()
+    tracemalloc.start()
+    yield
+    tracemalloc.stop()
+    gc.enable()
+
+
+@pytest.mark.parametrize(
+    "greeting",
+    [
+        pytest.param(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", id="http2"),
+        pytest.param(b"GET /echo HTTP/1.1\r\nHost: a\r\n\r\n", id="http1"),
+        pytest.param(b"GET /echo HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", id="closed-by-server"),
+        pytest.param(b"GET /absent HTTP/1.1\r\nHost: a\r\n\r\n", id="refused"),
+        pytest.param(None, id="no-handshake"),
+    ],
+)
+@pytest.mark.usefixtures("traced_without_collection")
+def test_a_closed_connection_frees_its_buffer_of_256_kib_at_once(files, greeting):
+    context = ssl.create_default_context(cadata=files.renew().decode())
+    connections = 20
+    with Service(certificate=files.read()) as service:
+        before, _ = tracemalloc.get_traced_memory()
+        for _ in range(connections):
+            with socket.create_connection(("127.0.0.1", service.port)) as plain:
+                service.wait_for_connections(1)
+                if greeting:
+                    with context.wrap_socket(plain, server_hostname="127.0.0.1") as client:
+                        client.sendall(greeting)
+                        assert client.recv(1024)
+            service.wait_for_connections(0)
+        after, _ = tracemalloc.get_traced_memory()
+    assert (after - before) / connections < 64 * 1024
 
 
 def test_a_replaced_certificate_is_shown_to_the_next_client_and_disturbs_no_other(files):
