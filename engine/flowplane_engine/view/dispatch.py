@@ -23,7 +23,7 @@ from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, Response
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Route
-from flowplane_engine.protocol.routes.spreading import find_only_cell
+from flowplane_engine.protocol.spreading import find_only_cell
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime

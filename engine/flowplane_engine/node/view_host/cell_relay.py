@@ -14,7 +14,7 @@ from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import refuse_without
 from flowplane_engine.protocol.messages import ClientRequest, Response
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.spreading import CellChooser
+from flowplane_engine.protocol.spreading import CellChooser
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import ChannelClosed
 

@@ -85,6 +85,7 @@ class Purges:
         raise Unavailable("Another cell has not received all requests.")
 
     async def _wait_for_delivery(self, replica: Replica, last_numbers: dict[int, int]) -> bool:
+        assert self._node.relay is not None
         sender = self._node.relay.senders[replica.id]
         try:
             async with asyncio.timeout(_DELIVERY_SECONDS):

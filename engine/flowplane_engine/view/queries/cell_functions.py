@@ -20,7 +20,7 @@ _Argument = TypeVar("_Argument")
 _Result = TypeVar("_Result")
 
 # The options of a route that only the view of another cell calls.
-BETWEEN_CELLS: Final = {
+BETWEEN_CELLS: Final[dict[str, Any]] = {
     "since": Since("1.8.0"),
     "dialect": Dialect.REST,
     "is_internal": True,

@@ -53,7 +53,7 @@ def find_unmatched_messages(shared: SharedRows, now: int) -> Iterator[Stall]:
             patience = max(find_limit(delays), MIN_WAIT_MS)
         else:
             patience = _NEVER_RECEIVED_MS
-        buffered = _read_newest(shared, name, "buffered", now - patience)
+        buffered = _read_newest(shared, name, "buffered", now - int(patience))
         unmatched = _read_newest(shared, name, "unmatched", now + 1)
         lost = sorted([*unmatched, *(row for row in buffered if not row[3])], reverse=True, key=lambda row: row[0])
         if len(lost) < _MIN_MESSAGES or are_sent_again(

@@ -8,7 +8,7 @@ from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import CellMap, refuse_without
 from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, Response, ViewSettings
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.spreading import CellChooser
+from flowplane_engine.protocol.spreading import CellChooser
 from flowplane_engine.storage.records import RecordReader
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond_later

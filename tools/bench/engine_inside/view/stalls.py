@@ -11,6 +11,7 @@ from flowplane_engine.view.history.aggregates import store_presence
 from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import open_database, transaction
 from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.stalls.shared_rows import SharedRows
 from flowplane_engine.view.stalls.stall import Reason
 
 from tools.bench.engine_inside.stall_cases import FAMILIES, generate
@@ -52,7 +53,7 @@ def evaluate(seeds: Iterable[int]) -> Score:
         with closing(store_case(case)) as database:
             found = {
                 (stall.reason.value, stall.place.element_id if stall.place else stall.subject)
-                for stall in StallFinder(database).find(case.now)
+                for stall in StallFinder(SharedRows(database)).find(case.now)
                 if stall.reason is not Reason.INCIDENT
             }
         truth = {(stall.reason.value, stall.subject) for stall in case.stalls}

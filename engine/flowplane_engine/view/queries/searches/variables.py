@@ -15,13 +15,13 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
-from flowplane_engine.protocol.routes.spreading import VARIABLE_PARTITION_SHIFT, VARIABLE_PATH
 from flowplane_engine.protocol.searches.operators import (
     JSON_OPERAND,
     list_variable_conditions,
     read_tests,
     read_value_tests,
 )
+from flowplane_engine.protocol.spreading import VARIABLE_PARTITION_SHIFT, VARIABLE_PATH
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
 from flowplane_engine.view.queries.request import ViewRequest
