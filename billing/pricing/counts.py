@@ -22,11 +22,13 @@ class Reading:
 
     Attributes:
         inherited: the part of `counts` that came with a backup. None if the node does not know it.
+        is_partial: it lacks a cell of the cluster, so the true counts may be higher.
     """
 
     timeline: int
     counts: Counts
     inherited: Counts | None
+    is_partial: bool = False
 
 
 @dataclass(frozen=True, slots=True)

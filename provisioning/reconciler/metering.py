@@ -46,7 +46,7 @@ def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: 
     if not is_first and row.usage_due_at is not None and now < row.usage_due_at <= now + IDLE_INTERVAL:
         return
     node_count = MAX_NODES if is_first else 1
-    readings = _read(inputs, backend, observed, node_count)
+    readings = [reading for reading in _read(inputs, backend, observed, node_count) if not reading.is_partial]
     new_instances = _record(inputs, readings, is_before_stop=False)
     interval = IDLE_INTERVAL
     if new_instances or is_first:
@@ -72,10 +72,7 @@ def read_before(
 def _read(
     inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, node_count: int
 ) -> list[Reading]:
-    """Return readings of the whole cluster, from this many nodes of each cell.
-
-    There is none unless every cell with data answers. A part would pass for the whole, and end a gap.
-    """
+    """Return readings from this many nodes of each cell. They are partial unless every cell with data answers."""
     desired = inputs.desired
     if any(node.cells > desired.size.cells for node in observed.nodes):
         return []
@@ -83,16 +80,17 @@ def _read(
         return list(islice(_ask_nodes(inputs, backend, observed, FIRST_CELL), node_count))
     needed = max(len(desired.cells_with_data), count_cells_with_data(desired, observed))
     by_cell = []
+    is_partial = False
     for cell in list_cells(desired.size):
         if readings := list(islice(_ask_nodes(inputs, backend, observed, cell), node_count)):
             by_cell.append(readings)
         elif cell <= needed:
-            return []
+            is_partial = True
     timelines = {reading.timeline for readings in by_cell for reading in readings}
-    return [_add_cells(by_cell)] if len(timelines) == 1 else []
+    return [_add_cells(by_cell, is_partial=is_partial)] if len(timelines) == 1 else []
 
 
-def _add_cells(by_cell: list[list[Reading]]) -> Reading:
+def _add_cells(by_cell: list[list[Reading]], *, is_partial: bool) -> Reading:
     """Add up each cell's highest counts. What the cluster has inherited is known only if each cell knows its part."""
     counts: Counter[int] = Counter()
     inherited: Counter[int] = Counter()
@@ -105,7 +103,7 @@ def _add_cells(by_cell: list[list[Reading]]) -> Reading:
         part = next((reading.inherited for reading in readings if reading.inherited is not None), None)
         knows_inherited = knows_inherited and part is not None
         inherited.update(part or {})
-    return Reading(by_cell[0][0].timeline, counts, inherited if knows_inherited else None)
+    return Reading(by_cell[0][0].timeline, counts, inherited if knows_inherited else None, is_partial)
 
 
 def _ask_nodes(

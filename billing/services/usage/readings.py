@@ -30,6 +30,9 @@ def record_reading(*, resource_id: UUID, reading: Reading, read_at: datetime, is
     counters = list(InstanceCounter.objects.filter(resource=resource).order_by("read_at", "id"))
     is_lost = _has_left_unread_timeline(counters, reading)
     counter = next((counter for counter in counters if counter.timeline == reading.timeline), None)
+    if reading.is_partial:
+        # Without a counter, nobody knows which counts came with a backup.
+        return _record_partial(resource, counter, reading.counts, read_at) if counter else 0
     if counter is None:
         free = _find_free_counts(resource, reading)
         is_lost = is_lost or (free is None and bool(reading.counts))
@@ -40,6 +43,17 @@ def record_reading(*, resource_id: UUID, reading: Reading, read_at: datetime, is
     counter.save()
     _add_instances(resource, started, read_at)
     _end_gaps(resource, read_at.replace(microsecond=0), is_lost=is_lost)
+    return sum(started.values())
+
+
+def _record_partial(resource: Resource, counter: InstanceCounter, counts: Counts, read_at: datetime) -> int:
+    """Add the instances that are certain. The time since the last whole reading stays unread, and no gap ends."""
+    marks = HighWaterMarks(counter.first_hour, dict(counter.counts))
+    started = clamp(marks.find_new(counts), hour_of(counter.read_at - MAX_LAG), hour_of(read_at))
+    counter.counts = list(marks.raise_to(counts, first_hour=counter.first_hour).counts.items())
+    counter.is_complete = False
+    counter.save()
+    _add_instances(resource, started, read_at)
     return sum(started.values())
 
 

@@ -185,6 +185,23 @@ def test_usage_is_the_sum_of_all_cells_or_is_not_read(alice, region, create):
     assert not InstanceCounter.objects.get().is_complete
 
 
+def test_a_stop_without_a_cell_bills_the_other_cells_once(alice, region, create):
+    cluster = create("2x1")
+    hour, usage = hour_of(database_now()), region.clusters[cluster.pk].node_usage
+    read_at = InstanceCounter.objects.get().read_at
+
+    usage.update({0: ObservedUsage(0, {hour: 90}, {}), 1: None})
+    services.suspend_cluster(**target(alice, cluster))
+    reconcile_until_idle(cluster)
+    assert sum(row.instances for row in InstanceCount.objects.all()) == 90
+    assert InstanceCounter.objects.values_list("read_at", "is_complete").get() == (read_at, False)
+
+    usage[1] = ObservedUsage(0, {hour: 20}, {})
+    services.resume_cluster(**target(alice, cluster))
+    reconcile_until_idle(cluster)
+    assert sum(row.instances for row in InstanceCount.objects.all()) == 110
+
+
 def test_a_node_is_shown_with_the_partitions_of_its_cell(alice, create):
     rows = describe_nodes(selectors.cluster(alice.actor, create("2x3").pk), None).rows
     assert [(row.cell, list(row.partitions)) for row in rows] == 3 * [(1, [1, 2, 3])] + 3 * [(2, [4, 5, 6])]
