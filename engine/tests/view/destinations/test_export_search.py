@@ -193,7 +193,7 @@ def test_instances_are_deleted_by_size_age_and_outcome(tmp_path, proxy, indices)
     assert (clean_up(60, max_bytes=0), len(indices.names())) == ({running}, 1)
 
 
-def test_cells_share_the_indices_and_each_cleans_up_only_its_own_records(tmp_path, proxy, indices):
+def test_each_cell_cleans_up_only_its_own_records_and_indices(tmp_path, proxy, indices):
     # As texts, the keys of partition 10 lie among those of partition 1.
     cells = [ExportScenario(tmp_path / str(cell), partition) for cell, partition in ((1, 1), (2, 10))]
     for number, cell in enumerate(cells, 1):
@@ -219,6 +219,15 @@ def test_cells_share_the_indices_and_each_cleans_up_only_its_own_records(tmp_pat
         cell.wait(31 * DAY_SECONDS)
         del expected[key]
         assert clean_up(cell) == expected
+
+    used = set(indices.names())
+    assert sorted(name.endswith(".cell-2") for name in used) == [False, True]
+    first, second, removed = (f"{indices.prefix}.2020-01-06{suffix}" for suffix in ("", ".cell-2", ".cell-3"))
+    for cell, kept in zip(cells, ({second, removed}, {first}), strict=True):
+        for name in {first, second, removed}.difference(indices.names()):
+            indices.request("PUT", f"/{name}")
+        clean_up(cell)
+        assert set(indices.names()) == used | kept
 
 
 def test_a_probe_checks_credentials_and_prefix(scenario):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import math
+import re
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Final
@@ -38,6 +39,7 @@ _ANALYSIS: Final = {
 _SHARDS: Final = {"number_of_shards": 1, "auto_expand_replicas": "0-1"}
 # Above the templates that Elasticsearch brings.
 _PRIORITY: Final = 200
+_INDEX: Final = re.compile(r"[a-z0-9_-]+\.[0-9]{4}-[0-9]{2}-[0-9]{2}(?:\.cell-([0-9]+))?")
 
 
 def make_template(
@@ -54,6 +56,20 @@ def make_template(
         "template": {"settings": settings, "mappings": {"dynamic": False, "properties": _FIELDS}},
         "_meta": meta,
     }
+
+
+def name_index(prefix: str, cell: int, started_at: datetime) -> str:
+    """Return the index for an instance's records. Later cells have one a week, because servers limit their shards."""
+    if cell == FIRST_CELL:
+        return f"{prefix}.{started_at:%Y-%m-%d}"
+    monday = started_at - timedelta(days=started_at.weekday())
+    return f"{prefix}.{monday:%Y-%m-%d}.cell-{cell}"
+
+
+def find_index_cell(index: str) -> int | None:
+    """Return the only cell that adds records to an index, or None if no export gives such a name."""
+    found = _INDEX.fullmatch(index)
+    return int(found[1] or FIRST_CELL) if found else None
 
 
 def name_instance(timeline: int, members: Mapping[str, Any]) -> str:

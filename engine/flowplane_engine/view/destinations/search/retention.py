@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from flowplane_engine.core.partitioning import MAX_PARTITIONS
 from flowplane_engine.protocol.cells import CellMap
-from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.times import DAY, to_datetime
+from flowplane_engine.view.destinations.search.records import find_index_cell
 from flowplane_engine.view.history.tables.database import key_range
 
 if TYPE_CHECKING:
@@ -27,7 +26,6 @@ _TROUBLED_MS: Final = 90 * DAY
 _SIZE_FACTOR: Final = 16
 _AT_ONCE: Final = 500
 _RECORD_KINDS: Final = 4
-_DAILY_INDEX: Final = re.compile(r"[a-z0-9_-]+\.[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 _INSTANCE: Final = {"term": {"record": "instance"}}
 _OPEN: Final = {"terms": {"state": ["active", "compensating"]}}
@@ -45,7 +43,7 @@ class _Count(msgspec.Struct):
 
 
 class SearchRetention:
-    """What is running always stays. The cells of a cluster share the indices, and each deletes only its own records."""
+    """What is running always stays. Each cell of a cluster deletes only its own records and indices."""
 
     def __init__(
         self, client: SearchClient, view: ViewSettings, database: sqlite3.Connection, follower: Follower
@@ -55,7 +53,6 @@ class SearchRetention:
         self._database = database
         self._follower = follower
         self._own = _select_cell(follower.progress.cells, view.cells)
-        self._were_empty: set[str] = set()
 
     async def apply(self) -> AsyncIterator[None]:
         """Yield after each few requests. Raises `RemoteFailed`."""
@@ -100,25 +97,21 @@ class SearchRetention:
                 yield
 
     async def _delete_empty_indices(self) -> AsyncIterator[None]:
-        if self._follower.progress.cells.own != FIRST_CELL:
-            return
         client = self._client
-        were_empty = self._were_empty
-        self._were_empty = set()
         # This lists indices without an alias too. Elastic Serverless hides most of their settings.
         for index in await client.request(f"GET {client.indices}/_alias", dict):
-            if _DAILY_INDEX.fullmatch(index) and index.startswith(client.indices.removesuffix("*")):
+            if self._may_delete(index):
                 await client.request(f"POST {index}/_refresh", dict)
                 if not (await client.request(f"GET {index}/_count", _Count)).count:
-                    if self._view.cells == 1 or (index in were_empty and self._is_expired(index)):
-                        await client.request(f"DELETE {index}", dict)
-                    else:
-                        # Another cell may be writing its first record.
-                        self._were_empty.add(index)
+                    await client.request(f"DELETE {index}", dict)
                 yield
 
-    def _is_expired(self, index: str) -> bool:
-        return index.rpartition(".")[2] < f"{to_datetime(self._follower.progress.now - _TROUBLED_MS):%Y-%m-%d}"
+    def _may_delete(self, index: str) -> bool:
+        """Another cell could write between the count and the deletion, unless the cluster no longer has that cell."""
+        cell = find_index_cell(index)
+        if cell is None or not index.startswith(self._client.indices.removesuffix("*")):
+            return False
+        return min(cell, self._view.cells) == self._follower.progress.cells.own
 
     async def _find_instances(self, conditions: Sequence[object], order: str) -> list[str]:
         sort = [{order: {"unmapped_type": "keyword"}}]

@@ -1,4 +1,4 @@
-"""Writes records into daily indices with the bulk API. All records of an instance go to the day of its start."""
+"""Writes records with the bulk API. All records of an instance go to the index for the time of its start."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from flowplane_engine.view.destinations.search.client import NOT_UNDERSTOOD, Bad
 from flowplane_engine.view.destinations.search.records import (
     encode_record,
     make_template,
+    name_index,
     name_instance,
     name_record,
 )
@@ -154,7 +155,7 @@ class SearchServer(Destination[Record]):
         if instance:
             index = instance.index
         else:
-            index = f"{self._prefix}.{record.instance_started_at:%Y-%m-%d}"
+            index = name_index(self._prefix, self._cell, record.instance_started_at)
         if name in earlier and "started_at" in members:
             start = earlier[name].source.get("started_at")
         else:
