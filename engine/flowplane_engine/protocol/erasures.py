@@ -20,6 +20,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         created_at: only data up to this time of the engine is erased.
         secret: the key of the digests. All erasures of a cluster have the same.
         business_key: its digest.
+        topic_key: the digest of the hash that topics have in place of that key.
         roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
             same keys for other instances.
         attachments: the digests of their ids, each in a list of its own.
@@ -32,8 +33,8 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
             (`view.actions.erasure.deletions`). erased_at, clean_at: when the active view and the logs no longer had the
             data, by the machine's clock, or 0.
         cell_times: the `created_at` of each cell that had data then, by that cell's clock. Empty with one cell.
-        incident_places: the process and element ids of its instances' incidents outside the first cell. The first
-            cell has the alerts, which may quote those incidents.
+        quoted_places: where its instances outside the first cell had incidents or waited for messages. The first
+            cell has the alerts, which may quote their errors and correlation keys.
         for_cell: it is no erasure of its own, but cleans this cell after the erasures of that one
             (`view.actions.erasure.cleanings`).
         is_logs_only: such a cleaning leaves the view's files alone.
@@ -44,6 +45,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     secret: bytes
     requested_by: str = ""
     business_key: str = ""
+    topic_key: str = ""
     roots: dict[str, int] = {}
     attachments: tuple[str, ...] = ()
     shared_attachments: tuple[str, ...] = ()
@@ -56,7 +58,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     clean_at: int = 0
     is_deletion: bool = False
     cell_times: dict[int, int] = {}
-    incident_places: frozenset[tuple[str, str]] = frozenset()
+    quoted_places: frozenset[tuple[str, str]] = frozenset()
     for_cell: int = 0
     is_logs_only: bool = False
 

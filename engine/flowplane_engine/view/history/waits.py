@@ -11,6 +11,7 @@ from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.view.history.row_buffer import WaitRow
 from flowplane_engine.view.history.tables.database import key_range
 from flowplane_engine.view.history.tables.gaps import list_gaps
+from flowplane_engine.view.history.tables.topics import WAS_AWAITED, hash_key
 
 if TYPE_CHECKING:
     import sqlite3
@@ -262,7 +263,7 @@ class Waits:
     # Messages ---------------------------------------------------------------------------------------------------------
 
     def _add_topic(self, name: str, correlation_key: str) -> None:
-        row = _cut(name), _cut(correlation_key), self._elements.now
+        row = _cut(name), hash_key(_cut(correlation_key)), self._elements.now
         self._execute("INSERT OR REPLACE INTO topics VALUES (?, ?, ?)", row)
 
     def _publish_message(self, event: e.MessagePublished) -> None:
@@ -275,7 +276,8 @@ class Waits:
         values = self._elements.now, event.key
         self._execute("UPDATE messages SET state = 'received', ended_at = ? WHERE key = ? AND ended_at IS NULL", values)
         self._execute(
-            "INSERT OR REPLACE INTO topics SELECT name, correlation_key, ? FROM messages WHERE key = ?", values
+            "INSERT OR REPLACE INTO topics SELECT name, hash_key(correlation_key), ? FROM messages WHERE key = ?",
+            values,
         )
 
     def _return_message(self, event: e.MessageReturned) -> None:
@@ -286,9 +288,8 @@ class Waits:
             self._execute("DELETE FROM messages WHERE key = ? AND state = 'buffered'", (event.key,))
         # If an instance has waited for it once, it is a duplicate or came after a timeout.
         self._execute(
-            """UPDATE messages SET ended_at = ?, state = CASE WHEN EXISTS (
-                SELECT 1 FROM topics WHERE name = messages.name AND correlation_key = messages.correlation_key
-            ) THEN 'late' ELSE 'unmatched' END WHERE key = ? AND state = 'buffered'""",
+            f"""UPDATE messages SET ended_at = ?, state = CASE WHEN {WAS_AWAITED} THEN 'late' ELSE 'unmatched' END
+            WHERE key = ? AND state = 'buffered'""",
             (self._elements.now, event.key),
         )
 

@@ -9,6 +9,7 @@ from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.protocol.manual_actions import SAMPLE_MESSAGE
 from flowplane_engine.support.times import DAY, HOUR, MINUTE, describe_duration
 from flowplane_engine.view.history.losses import list_losses
+from flowplane_engine.view.history.tables.topics import WAS_AWAITED
 from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS, find_limit
 from flowplane_engine.view.stalls.near_misses import (
     are_sent_again,
@@ -36,9 +37,8 @@ SELECT DISTINCT name FROM (
     UNION ALL SELECT * FROM (SELECT name FROM messages WHERE state = 'buffered' AND published_at < ?2 LIMIT 20000)
 ) LIMIT {_MAX_NAMES}"""
 _NEWEST: Final = f"""
-SELECT published_at, ended_at, correlation_key,
-    EXISTS (SELECT 1 FROM topics t WHERE t.name = m.name AND t.correlation_key = m.correlation_key)
-FROM messages m WHERE name = ? AND state = ? AND published_at < ? ORDER BY published_at DESC LIMIT {_MAX_MESSAGES}"""
+SELECT published_at, ended_at, correlation_key, {WAS_AWAITED}
+FROM messages WHERE name = ? AND state = ? AND published_at < ? ORDER BY published_at DESC LIMIT {_MAX_MESSAGES}"""
 _NAMES_IN_CELLS: Final = share_query("unmatched_names", _NAMES)
 _NEWEST_IN_CELLS: Final = share_query("newest_messages", _NEWEST, quotes_data=True)
 

@@ -52,8 +52,8 @@ def diagnose_messages(shared: SharedRows, name: str, keys: Sequence[str]) -> tup
         return _compare_keys(shared, name, list(dict.fromkeys(keys))[:_COMPARED_KEYS], waiting)
     summary = f"Nobody waits for “{name}”"
     if similar := find_similar_name(name, (it for (it,) in shared.read(_NAMES, "message"))):
-        facts = f"A process waits for the similar name {_quote(similar)}."
-        return f"{summary}, but for {_quote(similar)}", facts, "Use the same name in the sender and in the model."
+        facts = f"A process waits for the similar name {quote(similar)}."
+        return f"{summary}, but for {quote(similar)}", facts, "Use the same name in the sender and in the model."
     if (name,) in shared.read(_NAMES, "signal"):
         return summary, "A process waits for a signal of this name.", "Broadcast a signal instead, or change the model."
     return summary, "", "Compare the name with the model's. If the messages come early, raise their time to live."
@@ -64,15 +64,15 @@ def _compare_keys(shared: SharedRows, name: str, sent: list[str], waiting: list[
     pairs = [(key, own) for key, own in pair_keys(sent, waiting) if key != own]
     same = shared.database.execute(query, (name, *sent)).fetchone() or [key for key in waiting if key in sent]
     if same and not pairs:
-        facts = f"An instance now waits with the key {_quote(same[0])}, but that message had expired before."
+        facts = f"An instance now waits with the key {quote(same[0])}, but that message had expired before."
         return f"“{name}” comes too early", facts, "Publish these messages again, and raise their time to live."
     summary = f"“{name}” comes with keys that no instance waits for"
     if pairs:
-        listed = "; ".join(f"{_quote(key)} was sent, and {_quote(own)} is awaited" for key, own in pairs[:_SHOWN])
+        listed = "; ".join(f"{quote(key)} was sent, and {quote(own)} is awaited" for key, own in pairs[:_SHOWN])
         advice = "Keys have to be exactly equal, also in case. Correct the sender, and publish these messages again."
         return summary, f"Some keys nearly match: {listed}.", advice
     count = sum(in_cell for (in_cell,) in shared.read(_COUNT, name))
-    facts = f"The message name has {count_of(count, 'subscription')}, with keys such as {_quote(waiting[0])}."
+    facts = f"The message name has {count_of(count, 'subscription')}, with keys such as {quote(waiting[0])}."
     return summary, facts, "Check that the sender and the model use the same id as the key, and check the time to live."
 
 
@@ -89,5 +89,6 @@ def _simplify(text: str) -> str:
     return re.sub(r"\.0+$|(?<!\d)0+(?=\d)|[\W_]", "", unicodedata.normalize("NFKD", text[:_MAX_LENGTH]).casefold())
 
 
-def _quote(text: str) -> str:
+def quote(text: str) -> str:
+    """Return a name or a key as an explanation shows it."""
     return f"“{text[:_MAX_LENGTH]}”"

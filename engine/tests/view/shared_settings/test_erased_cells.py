@@ -78,6 +78,5 @@ def test_a_deletion_in_one_cell_cleans_the_log_and_the_alerts_of_another(cluster
         lambda: {it["state"] for it in first.ask("erasures")["items"]} == {"clean"}, lambda: first.ask("erasures")
     )
     assert list_files_with_data(cluster.folder, b"has no card") == []
-    # As with one cell, the history knows a correlation key for as long as it keeps messages.
-    assert [it for it in list_files_with_data(cluster.folder) if "/view/" not in it] == []
+    assert list_files_with_data(cluster.folder) == []
     assert first.request("GET", f"instances/{key}").status_code == 404

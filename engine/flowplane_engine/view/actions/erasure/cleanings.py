@@ -35,7 +35,7 @@ class Cleaning(msgspec.Struct):
     id: str
     for_cell: int
     is_logs_only: bool = True
-    incident_places: frozenset[tuple[str, str]] = frozenset()
+    quoted_places: frozenset[tuple[str, str]] = frozenset()
 
 
 class CleaningProgress(msgspec.Struct):
@@ -85,7 +85,7 @@ class Cleanings:
         cleaning = Cleaning(make_id(), self._cells.own)
         if cell == FIRST_CELL:
             # Its files may have this cell's data too: alerts quote incidents and keys, and repairs have variables.
-            cleaning.incident_places = frozenset(place for it in erasures for place in it.incident_places)
+            cleaning.quoted_places = frozenset(place for it in erasures for place in it.quoted_places)
             cleaning.is_logs_only = False
         while True:
             try:

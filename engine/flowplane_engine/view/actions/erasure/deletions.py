@@ -90,5 +90,5 @@ def _merge(entries: Entries[Erasure], erasures: list[Erasure], limit: int = 0) -
         counts.update(erasure.counts)
     created_at = max(it.created_at for it in erasures)
     merged = replace(erasures[-1], roots=dict(roots[-limit:]), counts=dict(counts), created_at=created_at)
-    places = frozenset(place for it in erasures for place in it.incident_places)
-    entries.exchange({it.id for it in erasures}, replace(merged, incident_places=places))
+    places = frozenset(place for it in erasures for place in it.quoted_places)
+    entries.exchange({it.id for it in erasures}, replace(merged, quoted_places=places))

@@ -19,10 +19,11 @@ from flowplane_engine.view.actions.erasure.search import (
     Search,
     find_start,
     list_attachment_ids,
-    list_incident_places,
+    list_quoted_places,
     list_tree,
 )
 from flowplane_engine.view.history.tables.database import key_range
+from flowplane_engine.view.history.tables.topics import hash_key
 from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS, CellFunction, CellRoute
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found
 
@@ -79,7 +80,7 @@ class ErasureMatches(msgspec.Struct):
     samples: list[int]
     counts: dict[str, int]
     attachments: list[str]
-    incident_places: frozenset[tuple[str, str]]
+    quoted_places: frozenset[tuple[str, str]]
 
 
 class DraftedErasure(NamedTuple):
@@ -115,7 +116,7 @@ async def draft_erasure(
         shared_attachments=tuple(make_digest(secret, [it]) for it in shared),
         counts=dict(counts),
         cell_times={cell: it.now for cell, it in found.items() if len(found) > 1},
-        incident_places=frozenset(place for it in found.values() for place in it.incident_places),
+        quoted_places=frozenset(place for it in found.values() for place in it.quoted_places),
     )
     samples = [key for it in found.values() for key in it.samples]
     return DraftedErasure(erasure, samples[:_SAMPLES], shared)
@@ -132,6 +133,7 @@ def _begin(request: ErasureRequest, business_key: str) -> Erasure:
     return replace(
         erasure,
         business_key=make_digest(erasure.secret, business_key),
+        topic_key=make_digest(erasure.secret, hash_key(business_key).hex()),
         event_keys=tuple({"subject", *(it.event_key for it in monitors if it.takes_events)}),
         variable_keys=tuple(places),
     )
@@ -174,7 +176,7 @@ def _find_matches(request: ErasureRequest, query: ErasureQuery) -> ErasureMatche
         samples=list(islice((root for root in sorted(roots) if list_tree(database, root)), _SAMPLES)),
         counts=counts,
         attachments=list(chain(*list_attachment_ids(database, instances))),
-        incident_places=frozenset() if view.cells.is_first else list_incident_places(database, instances),
+        quoted_places=frozenset() if view.cells.is_first else list_quoted_places(database, instances),
     )
 
 

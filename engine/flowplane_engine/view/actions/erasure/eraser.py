@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.protocol.erasures import Purge
 from flowplane_engine.view.actions.erasure import removal
-from flowplane_engine.view.actions.erasure.search import Search, list_tree
+from flowplane_engine.view.actions.erasure.search import Search, list_tree, make_message_place
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.stalls.stall import Reason
@@ -120,6 +120,8 @@ class Eraser:
                 await asyncio.sleep(0)
         topics = await _collect(search.find_topics(self._database))
         self._database.executemany("DELETE FROM topics WHERE (name, correlation_key) = (?, ?)", topics)
+        for _ in removal.hash_earlier_topics(self._database):
+            await asyncio.sleep(0)
         # An alert may go on quoting later data with the same key, which says nothing about the logs.
         matched = set(search.matched)
         removal.redact_alerts(self._database, self._quotes_erased)
@@ -129,6 +131,9 @@ class Eraser:
         search = self._search
         place = stall.get("process_id"), stall.get("element_id")
         if stall.get("reason") == Reason.INCIDENT and search.names_place(place, time):
+            return True
+        is_unmatched = stall.get("reason") == Reason.UNMATCHED_MESSAGE
+        if is_unmatched and search.names_place(make_message_place(str(stall.get("subject"))), time):
             return True
         return any(search.names(it, time) for it in removal.list_quotes(stall))
 

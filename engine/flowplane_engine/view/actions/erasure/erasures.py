@@ -21,7 +21,7 @@ from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, h
 from flowplane_engine.view.actions.erasure.eraser import Eraser, send_purge
 from flowplane_engine.view.actions.erasure.removal import remove_deleted, rewrite_file
 from flowplane_engine.view.actions.erasure.schemas import ErasedCounts
-from flowplane_engine.view.actions.erasure.search import Search, find_deletable, list_incident_places, name_deletion
+from flowplane_engine.view.actions.erasure.search import Search, find_deletable, list_quoted_places, name_deletion
 from flowplane_engine.view.history.tables.database import count_rebuilds
 
 if TYPE_CHECKING:
@@ -142,7 +142,7 @@ class Erasures:
         counts = dict.fromkeys(ErasedCounts.__annotations__, 0) | {"instance_count": len(starts)}
         roots = {make_digest(erasure.secret, name_deletion(key)): start for key, start in starts.items()}
         if not self._cells.is_first:
-            erasure = replace(erasure, incident_places=list_incident_places(self._database, list(starts)))
+            erasure = replace(erasure, quoted_places=list_quoted_places(self._database, list(starts)))
         self._collector.add(self.entries, replace(erasure, roots=roots, counts=counts, is_deletion=True))
         self._has_news.set()
         # If the removal fails, the next pass must not wait.

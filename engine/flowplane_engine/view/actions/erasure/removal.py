@@ -17,13 +17,23 @@ from flowplane_engine.view.history.retention import delete_instances
 from flowplane_engine.view.history.tables.database import measure_bytes, transaction
 from flowplane_engine.view.monitors.cases import Cases, StepId
 from flowplane_engine.view.monitors.names import delete_unused_names
+from flowplane_engine.view.stalls.near_misses import quote
 from flowplane_engine.view.stalls.stall import Reason
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
 _LISTED: Final = "IN (SELECT value FROM json_each(?))"
 _STEPS: Final = "SELECT case_number, time, rank, origin FROM monitor_steps"
+_TOPICS_AT_ONCE: Final = 1000
+_OWN_TOPICS: Final = """WITH erased AS (SELECT value FROM json_each(?))
+SELECT name, correlation_key FROM (
+    SELECT name, correlation_key FROM subscriptions WHERE instance IN erased
+    UNION SELECT name, correlation_key FROM correlations WHERE instance IN erased
+) own WHERE correlation_key != '' AND NOT EXISTS (
+    SELECT 1 FROM subscriptions WHERE correlation_key = own.correlation_key AND name = own.name
+        AND instance NOT IN erased
+)"""
 _ERASED: Final = {"summary": "Erased", "explanation": "This text quoted data that was erased.", "advice": ""}
 # An alert has only the start of a long message.
 _QUOTED_LENGTH: Final = 200
@@ -42,11 +52,42 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
         FROM incidents CROSS JOIN steps ON id = step WHERE message != '' AND instance {_LISTED}"""
     if incidents := set(database.execute(query, listed)):
         redact_alerts(database, lambda stall, _: any(_quotes_incident(stall, *it) for it in incidents))
+    _remove_correlation_keys(database, listed)
     # That message quotes nothing, and without it a batch operation would count the instance as done.
     query = f"UPDATE repair_items SET message = NULL WHERE message != ? AND instance {_LISTED}"
     database.execute(query, (STOPPED, *listed))
     database.execute(f"DELETE FROM interventions WHERE instance {_LISTED}", listed)
     delete_instances(database, list(zip(keys)))
+
+
+def _remove_correlation_keys(database: sqlite3.Connection, listed: tuple[str]) -> None:
+    """Delete the topics that no other instance has waited for, and the texts that quote these instances' keys."""
+    query = f"SELECT id FROM correlation_keys WHERE instance {_LISTED}"
+    if quotes := {quote(key) for (key,) in database.execute(query, listed)}:
+        redact_alerts(database, lambda stall, _: _quotes_key(stall, quotes))
+    with transaction(database):
+        query = "DELETE FROM topics WHERE name = ?1 AND correlation_key IN (?2, hash_key(?2))"
+        database.executemany(query, database.execute(_OWN_TOPICS, listed).fetchall())
+
+
+def _quotes_key(stall: dict[str, Any], quotes: set[str]) -> bool:
+    return stall.get("reason") == Reason.UNMATCHED_MESSAGE and any(it in str(stall["explanation"]) for it in quotes)
+
+
+def hash_earlier_topics(database: sqlite3.Connection) -> Iterator[None]:
+    """Hash the keys that releases up to 1.7.0 have stored, in portions. Their instances may no longer be known."""
+    query = f"""SELECT name, correlation_key FROM topics WHERE (name, correlation_key) > (?, ?)
+        ORDER BY 1, 2 LIMIT {_TOPICS_AT_ONCE}"""
+    chosen = "WHERE (name, correlation_key) = (?1, ?2)"
+    after = "", ""
+    while rows := database.execute(query, after).fetchall():
+        earlier = [(name, key) for name, key in rows if isinstance(key, str)]
+        with transaction(database):
+            # A row that already has the hash is the later one.
+            database.executemany(f"UPDATE OR IGNORE topics SET correlation_key = hash_key(?2) {chosen}", earlier)
+            database.executemany(f"DELETE FROM topics {chosen}", earlier)
+        after = rows[-1]
+        yield
 
 
 def remove_deleted(database: sqlite3.Connection, events: sqlite3.Connection | None, keys: list[int]) -> None:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.protocol.erasures import make_digest
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.attachments import select_ids
+from flowplane_engine.view.history.tables.topics import hash_key
 from flowplane_engine.view.monitors.event_steps import locate_key
 
 if TYPE_CHECKING:
@@ -62,7 +63,7 @@ class Search:
         self._cleanings = [it for it in erasures if it.for_cell]
         self._by_digest: dict[str, list[Erasure]] = {}
         for erasure in erasures:
-            for digest in (erasure.business_key, *erasure.roots, *erasure.attachments):
+            for digest in (erasure.business_key, erasure.topic_key, *erasure.roots, *erasure.attachments):
                 self._by_digest.setdefault(digest, []).append(erasure)
         # JSON may escape any other character.
         self._hint = max(re.findall("[A-Za-z0-9]+", business_key), key=len, default="")
@@ -85,8 +86,8 @@ class Search:
         return bool(found)
 
     def names_place(self, place: object, time: int) -> bool:
-        """Return whether another cell has erased an incident of this process and element at or after this time."""
-        return any(place in it.incident_places and time <= it.created_at for it in self._cleanings)
+        """Return whether another cell has erased an instance with this quoted place at or after this time."""
+        return any(place in it.quoted_places and time <= it.created_at for it in self._cleanings)
 
     def find_roots(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of top-level instances, some of them repeatedly."""
@@ -162,12 +163,12 @@ class Search:
             for (key,) in database.execute(query, (it, self._until))
         ]
 
-    def find_topics(self, database: sqlite3.Connection) -> Iterator[list[tuple[str, str]]]:
-        """Yield names with correlation keys."""
+    def find_topics(self, database: sqlite3.Connection) -> Iterator[list[tuple[str, str | bytes]]]:
+        """Yield names with correlation keys or their hashes."""
         query = f"SELECT * FROM topics WHERE (name, correlation_key) > (?, ?) ORDER BY 1, 2 LIMIT {_AT_ONCE}"
         after = "", ""
         while self._has_keys and (rows := database.execute(query, after).fetchall()):
-            yield [(name, text) for name, text, time in rows if self.names(text, time)]
+            yield [(name, it) for name, it, time in rows if self.names(it.hex() if isinstance(it, bytes) else it, time)]
             after = rows[-1][:2]
 
     def find_events(self, database: sqlite3.Connection, after: int = 0) -> Iterator[list[int]]:
@@ -246,11 +247,19 @@ def list_attachment_ids(
     return [it for it, is_shared in rows if not is_shared], [it for it, is_shared in rows if is_shared]
 
 
-def list_incident_places(database: sqlite3.Connection, instances: list[int]) -> frozenset[tuple[str, str]]:
-    """Return the ids of the processes and elements at which these instances had an incident with a message."""
+def list_quoted_places(database: sqlite3.Connection, instances: list[int]) -> frozenset[tuple[str, str]]:
+    """Return the process and element ids of these instances' incidents, and the places of their subscriptions."""
     query = """SELECT process_id, element_id FROM incidents CROSS JOIN steps ON id = step
         WHERE message != '' AND instance IN (SELECT value FROM json_each(?))"""
-    return frozenset(database.execute(query, (json.dumps(instances),)))
+    listed = (json.dumps(instances),)
+    incidents = frozenset(database.execute(query, listed))
+    query = "SELECT DISTINCT name FROM subscriptions WHERE instance IN (SELECT value FROM json_each(?))"
+    return incidents | {make_message_place(name) for (name,) in database.execute(query, listed)}
+
+
+def make_message_place(name: str) -> tuple[str, str]:
+    """Return the place of a message's alerts. A name may come from a variable, so all names share 4,096 places."""
+    return "", hash_key(name).hex()[:3]
 
 
 def name_deletion(key: int) -> int:

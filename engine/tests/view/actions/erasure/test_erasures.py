@@ -6,6 +6,8 @@ import json
 import pytest
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.actions.erasure import deletions, routes
+from flowplane_engine.view.actions.erasure.cleanings import Cleaning
+from flowplane_engine.view.actions.erasure.search import list_quoted_places
 from flowplane_engine.view.destinations.webhook.channel import Webhook
 from flowplane_engine.view.disk_use import delete_expired, keep_within_limit
 from flowplane_engine.view.history.projection import Projection
@@ -168,6 +170,67 @@ def test_a_correlation_key_erases_the_instances_that_it_started_or_that_waited_w
     asyncio.run(scenario.view.erasures.prepare())
     assert scenario.keys() == [other]
     assert scenario.database.execute("SELECT id FROM correlation_keys").fetchall() == [("bob",)]
+
+
+@pytest.fixture
+def waiting(tmp_path):
+    return MonitorScenario(tmp_path, process(start(), catch("wait", message("paid", "=id")), end()))
+
+
+def wait_and_cancel(scenario, correlation_key):
+    key = scenario.start({"id": correlation_key})
+    scenario.do(scenario.engine.cancel_instance, key)
+    scenario.catch_up()
+    return key
+
+
+def is_duplicate(scenario, correlation_key):
+    scenario.publish("paid", correlation_key)
+    scenario.catch_up()
+    return scenario.database.execute("SELECT state FROM messages ORDER BY key DESC").fetchone() == ("late",)
+
+
+def test_a_correlation_key_goes_with_the_last_instance_that_waited_with_it(waiting):
+    own, shared, _ = (wait_and_cancel(waiting, it) for it in (ANN, "bob", "bob"))
+    erase(waiting, instances=[own, shared])
+    assert "neil" not in dump(waiting)
+    assert (is_duplicate(waiting, ANN), is_duplicate(waiting, "bob")) == (False, True)
+
+
+@pytest.mark.parametrize("is_from_earlier_release", [False, True])
+def test_an_expired_instance_leaves_only_a_hash_that_its_business_key_erases(waiting, is_from_earlier_release):
+    key = wait_and_cancel(waiting, ANN)
+    if is_from_earlier_release:
+        waiting.database.execute("UPDATE topics SET correlation_key = ?", (ANN,))
+    waiting.database.execute("INSERT INTO topics VALUES ('paid', 'carl', ?)", (waiting.now,))
+    wait_and_cancel(waiting, "bob")
+    delete_instances(waiting.database, [(key,)])
+    assert is_duplicate(waiting, "carl")
+    erase(waiting, instances=[key])
+    assert "neil" not in dump(waiting)
+    erase(waiting, business_key=ANN)
+    assert [is_duplicate(waiting, it) for it in (ANN, "bob", "carl")] == [False, True, True]
+
+
+@pytest.mark.parametrize("is_in_other_cell", [False, True])
+def test_an_alert_loses_the_correlation_key_of_an_erased_instance(waiting, is_in_other_cell):
+    key = waiting.start({"id": ANN})
+    for number in range(3):
+        waiting.publish("paid", str(number))
+    waiting.catch_up()
+    for seconds in (0, 200, 400):
+        stalls = waiting.view.find_stalls(waiting.now)
+        waiting.view.alerts.evaluator.evaluate(stalls, waiting.now, seconds, is_complete=True)
+    assert "neil" in str(waiting.ask("alerts"))
+    waiting.do(waiting.engine.cancel_instance, key)
+    if is_in_other_cell:
+        places = list_quoted_places(waiting.database, [key])
+        delete_instances(waiting.database, [(key,)])
+        waiting.view.erasures.clean_for_cell(Cleaning("er_1", 2, is_logs_only=False, quoted_places=places))
+        apply(waiting)
+    else:
+        erase(waiting, instances=[key])
+    assert "neil" not in dump(waiting)
 
 
 def test_the_same_error_in_another_process_keeps_its_alert(tmp_path):
