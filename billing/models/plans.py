@@ -17,11 +17,11 @@ class Plan(models.Model):
 
     slug = models.SlugField(primary_key=True, max_length=32)
     name = models.CharField(max_length=50)
-    max_clusters = models.PositiveIntegerField()
-    max_members = models.PositiveIntegerField()
-    max_credentials_per_cluster = models.PositiveIntegerField()
-    max_memory_mib = models.PositiveIntegerField("max memory in MiB", null=True, blank=True, help_text=_TOTAL)
-    max_disk_mib = models.PositiveIntegerField("max disk in MiB", null=True, blank=True, help_text=_TOTAL)
+    max_clusters = models.PositiveIntegerField("cluster limit")
+    max_members = models.PositiveIntegerField("member limit")
+    max_credentials_per_cluster = models.PositiveIntegerField("credential limit per cluster")
+    max_memory_mib = models.PositiveIntegerField("memory limit in MiB", null=True, blank=True, help_text=_TOTAL)
+    max_disk_mib = models.PositiveIntegerField("disk limit in MiB", null=True, blank=True, help_text=_TOTAL)
 
     def __str__(self) -> str:
         return self.name
@@ -59,11 +59,11 @@ class LimitException(OwnedByOrganization):
     """One organization's own limits, on whichever plan it is. An empty field leaves the plan's limit in force."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    max_clusters = models.PositiveIntegerField(null=True, blank=True)
-    max_members = models.PositiveIntegerField(null=True, blank=True)
-    max_credentials_per_cluster = models.PositiveIntegerField(null=True, blank=True)
-    max_memory_mib = models.PositiveIntegerField("max memory in MiB", null=True, blank=True)
-    max_disk_mib = models.PositiveIntegerField("max disk in MiB", null=True, blank=True)
+    max_clusters = models.PositiveIntegerField("cluster limit", null=True, blank=True)
+    max_members = models.PositiveIntegerField("member limit", null=True, blank=True)
+    max_credentials_per_cluster = models.PositiveIntegerField("credential limit per cluster", null=True, blank=True)
+    max_memory_mib = models.PositiveIntegerField("memory limit in MiB", null=True, blank=True)
+    max_disk_mib = models.PositiveIntegerField("disk limit in MiB", null=True, blank=True)
 
     class Meta:
         constraints = [models.UniqueConstraint(fields=["organization"], name="limit_exception_once")]

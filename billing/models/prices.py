@@ -109,7 +109,9 @@ class Coupon(models.Model):
     months = models.PositiveSmallIntegerField(
         validators=[MinValueValidator(1), MaxValueValidator(120)], help_text="How long it applies after its redemption."
     )
-    max_redemptions = models.PositiveIntegerField(null=True, blank=True, help_text="Empty: no limit.")
+    max_redemptions = models.PositiveIntegerField(
+        "redemption limit", null=True, blank=True, help_text="Empty: no limit."
+    )
     redemption_count = models.PositiveIntegerField("redemptions", default=0, editable=False)
     expires_at = models.DateTimeField(null=True, blank=True, help_text="Nobody can redeem it afterwards. Empty: never.")
 

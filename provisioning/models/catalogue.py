@@ -37,7 +37,7 @@ class Region(models.Model):
         help_text="Comma-separated, such as country=de. A new cluster can require labels.",
     )
     max_clusters = models.PositiveIntegerField(
-        null=True, blank=True, help_text="The maximum number of clusters. Empty: no limit."
+        "cluster limit", null=True, blank=True, help_text="The maximum number of clusters. Empty: no limit."
     )
     total_memory_gib = models.PositiveIntegerField("total memory in GiB", null=True, blank=True, help_text=_TOTAL_HELP)
     total_cores = models.PositiveIntegerField("total CPU cores", null=True, blank=True, help_text=_TOTAL_HELP)

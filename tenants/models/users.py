@@ -53,7 +53,7 @@ class User(AbstractBaseUser, PermissionsMixin):
     )
     date_joined = models.DateTimeField(db_default=Now(), editable=False)
     max_free_organizations = models.PositiveIntegerField(
-        null=True, blank=True, help_text="Empty: the installation’s limit."
+        "limit of free organizations", null=True, blank=True, help_text="Empty: the installation’s limit."
     )
     # Those that the user owned or administered when they were suspended. Leaving one does not change this.
     suspended_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)

@@ -39,10 +39,10 @@ def price_mails():
 def test_nothing_changes_until_the_operator_has_seen_its_impact(site, cluster, acorn, birch):
     for row, fields, difference, effect in (
         (cluster.size, {"is_offered": ""}, ("Available", "Yes", "No"), "1 cluster: orders"),
-        (cluster.region, {"max_clusters": 1}, ("Max clusters", "None", "1"), "1 cluster: orders"),
+        (cluster.region, {"max_clusters": 1}, ("Cluster limit", "None", "1"), "1 cluster: orders"),
         (cluster.channel, {"name": "Old"}, ("Name", "Stable", "Old"), "1 cluster: orders"),
-        (Plan.objects.get(pk="team"), {"max_memory_mib": 64}, ("Max memory in MiB", "None", "64"), "with 640"),
-        (LimitException.objects.get(), {"max_clusters": 0}, ("Max clusters in force", "10", "0"), "with 1"),
+        (Plan.objects.get(pk="team"), {"max_memory_mib": 64}, ("Memory limit in MiB", "None", "64"), "with 640"),
+        (LimitException.objects.get(), {"max_clusters": 0}, ("Cluster limit in force", "10", "0"), "with 1"),
         (
             Subscription.objects.get(organization=acorn),
             {"plan": "free", "is_agreed": "on"},
@@ -63,7 +63,7 @@ def test_nothing_changes_until_the_operator_has_seen_its_impact(site, cluster, a
 
 def test_a_deletion_and_a_regions_state_show_their_impact_too(site, cluster, acorn):
     subscription = Subscription.objects.get(organization=acorn)
-    assert "Max clusters in force" in site.get(page_of(subscription).replace("/change/", "/delete/")).text
+    assert "Cluster limit in force" in site.get(page_of(subscription).replace("/change/", "/delete/")).text
     question = site.post(reverse("admin:provisioning_region_act", args=["pretend", "begin-maintenance"]))
 
     assert (effects_in(question), "backups wait" in question.text) == ({acorn: "1 cluster: orders"}, True)
