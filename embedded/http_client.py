@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
 _Result = TypeVar("_Result")
 
-TIMEOUT_SECONDS = 30.0
+# The first pages compete with the other processes, which are still starting.
+TIMEOUT_SECONDS = 120.0
 MIN_PAUSE_SECONDS = 0.05
 MAX_PAUSE_SECONDS = 0.5
 CONNECT_SECONDS = 2.0
