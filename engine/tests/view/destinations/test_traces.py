@@ -153,6 +153,8 @@ def test_each_way_to_start_and_to_work_has_the_context_only_while_there_is_an_ex
     assert read_context(next(jobs).customHeaders) == (7, "01")
     jobs.cancel()
 
+    # The node serves jobs before its view has started again.
+    client.ask("exports")
     result_of(client.request("DELETE", f"exports/{export}"))
     node.create(metadata=tuple(call_from(8).items()))
     assert [job.customHeaders for job in node.take_jobs()] == ["{}"]
