@@ -130,7 +130,8 @@ def test_a_faulty_model_that_is_started_again_and_again_leaves_room_for_others(t
 
         def is_refused_for_good():
             refusal = send_until_refused(client, "process-instances", **start)
-            use = result_of(client.request("GET", "limits"))["use"]["processes"][0]
+            # Unlike `request`, `get` repeats a request that the node asks it to try again.
+            use = client.get(client.http.base_url.join("/view/v1/limits"))["use"]["processes"][0]
             return "stopped at a limit" in refusal.text and use["stopped_count"] == use["count"] > 1
 
         wait_until(is_refused_for_good)

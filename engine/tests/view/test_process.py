@@ -187,8 +187,9 @@ def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
         assert len({key >> 51 for key in keys}) > 1
         for number in range(6):
             cluster.publish("paid", str(number))
-        client.take_jobs("idle")
         wait_until(lambda: keys <= set(map(int, client.keys(element="pack"))))
+        # A view that is still starting would not hear of this single poll.
+        client.take_jobs("idle")
         wait_until(lambda: "idle" in [it["type"] for it in client.ask("job-types")["items"]])
         check_reads_see_commands(cluster, client)
         nodes = client.request("GET", "nodes").json()["items"]
