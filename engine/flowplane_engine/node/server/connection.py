@@ -107,7 +107,7 @@ class Connection(asyncio.Protocol):
         self._on_idle()
 
     def _release_transport(self) -> None:
-        """Let go of the TLS buffers. This object is in a reference cycle, and a node seldom collects garbage."""
+        """Discard the TLS buffers. This object is in a reference cycle, and a node seldom collects garbage."""
         self._writer.close()
         self._transport = None
 
