@@ -18,6 +18,7 @@ FIRST = (
     "tests/provisioning/backends/test_contract.py",
     "tests/released/",
     # These start their own stacks. Later, the worker's shared stack would idle beside them.
+    "tests/e2e/test_cells.py",
     "tests/e2e/test_moves.py",
     "tests/e2e/test_pairs.py",
     "tests/e2e/test_stale_database.py",

@@ -1,0 +1,104 @@
+"""Two cells of three real nodes, in both kinds of region. The tests share the cluster, and run in order."""
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from provisioning.domain.spec import DesiredData
+from tests.kubernetes import eventually
+from tests.provisioning.backends.conftest import THREE_NODES
+from tests.provisioning.backends.contract import TIMEOUT_SECONDS, converge, with_retries
+from tests.provisioning.backends.contract_harnesses import (
+    BACKENDS,
+    back_up,
+    client,
+    new_cluster,
+    open_harness,
+    reconcile_fully,
+    suspend,
+)
+from tests.provisioning.backends.ledger import Ledger, retried
+
+pytestmark = [pytest.mark.engine, pytest.mark.faults, pytest.mark.timeout(1800)]
+
+ONE_CELL = replace(THREE_NODES, partitions=1)
+TWO_CELLS = replace(ONE_CELL, cells=2, nodes=6, partitions=2)
+
+
+@pytest.fixture(scope="module", params=BACKENDS)
+def harness(request):
+    with open_harness(request) as opened:
+        yield opened
+
+
+@pytest.fixture(scope="module")
+def ledger(harness):
+    return Ledger()
+
+
+@pytest.fixture(scope="module")
+def cluster(harness, ledger):
+    """A cluster that has got its second cell under load."""
+    with new_cluster(harness, size=ONE_CELL) as first:
+        reconcile_fully(harness, first)
+        growing = replace(first, size=TWO_CELLS, requires_data=True, message_partitions=1, new_cells=1)
+        assert eventually(
+            lambda: not with_retries(harness.backend.reserve, growing, [2], fencing_token=harness.next_token()),
+            seconds=TIMEOUT_SECONDS,
+        )
+        with client(harness, first) as engine:
+            retried(engine.deploy)
+            with ledger.under_load(engine):
+                converge(harness.backend, growing, harness.next_token, lambda observed: observed.node(3).running)
+                assert reconcile_fully(harness, growing).open_partitions == 2
+        grown = replace(growing, new_cells=0)
+        reconcile_fully(harness, grown)
+        yield grown
+
+
+def count_started(harness, cluster):
+    """Return each cell's number of started instances."""
+    read = harness.backend.read_usage
+    return [sum(with_retries(read, cluster.cluster_id, *node).started.values()) for node in ((0, 1), (3, 2))]
+
+
+def test_both_cells_take_instances_at_one_address(harness, cluster, ledger):
+    def fill():
+        with client(harness, cluster) as engine:
+            ledger.create(engine, 2)
+        return all(count_started(harness, cluster))
+
+    assert eventually(fill, seconds=TIMEOUT_SECONDS)
+    with client(harness, cluster) as engine:
+        ledger.check(engine)
+
+
+def test_the_second_cell_loses_its_majority_and_continues_after_a_decision(harness, cluster, ledger):
+    def is_reported(observed):
+        assert not observed.available
+        return observed.node(0).healthy and observed.data_loss is not None and observed.data_loss.next_node is not None
+
+    suspend(harness, cluster)
+    harness.empty_disks(cluster, 3, 4)
+    lost = converge(harness.backend, cluster, harness.next_token, is_reported)
+    assert lost.waits_for.startswith("Cell 2 has stopped. The data is missing on nodes 3 and 4")
+
+    reconcile_fully(harness, replace(cluster, loss_accepted_at=datetime.now(UTC), loss_accepted_cell=2))
+
+    with client(harness, cluster) as engine:
+        ledger.check(engine)
+
+
+def test_a_backup_restores_both_cells(harness, cluster, ledger):
+    backup, earlier = back_up(harness, cluster, 1), ledger.copy()
+    counts = count_started(harness, cluster)
+    with client(harness, cluster) as engine:
+        ledger.create(engine, 4)
+    restored = replace(cluster, data=DesiredData(1, backup), requires_data=False)
+
+    reconcile_fully(harness, restored)
+
+    assert count_started(harness, restored) == counts
+    with client(harness, restored) as engine:
+        earlier.check(engine)
