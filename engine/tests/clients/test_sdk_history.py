@@ -22,6 +22,17 @@ def find(search, query, **conditions):
     return items
 
 
+def has_history(client):
+    """The view starts with the first deployment. On a busy machine, that takes longer than a request waits."""
+    try:
+        client.search_process_instances(data=models.ProcessInstanceSearchQuery())
+    except errors.UnexpectedStatus as error:
+        if error.status_code != 503:
+            raise
+        return False
+    return True
+
+
 def finish(client, created):
     """Return the states of a batch operation's items."""
     key = created.batch_operation_key
@@ -138,6 +149,7 @@ def test_batches_resolve_modify_migrate_cancel_and_delete(client, deploy):
     client.create_element_instance_variables(
         first, data=models.SetVariableRequest.from_dict({"variables": {"total": 1}})
     )
+    wait_until(lambda: has_history(client))
     resolution = client.resolve_incidents_batch_operation(data=batch("IncidentResolution", name))
     assert finish(client, resolution) == ["COMPLETED", "FAILED"]
     assert finish(client, client.resolve_process_instance_incidents(second)) == ["FAILED"]
