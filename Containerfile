@@ -21,8 +21,8 @@ ENV GOTOOLCHAIN=go1.27.3 GOFLAGS=-gcflags=all=-dwarf=false GOGC=400
 
 # Helm renders the engines' chart. Go verifies every module with its checksum database; Helm's own hash is also pinned.
 FROM go AS helm
-ARG HELM=helm.sh/helm/v4/cmd/helm@v4.3.1
-ARG HELM_HASH=h1:UndCoLe9UPmNoL7IvWzaUXveL7T5t/ijoorEmgJdI9g=
+ARG HELM=helm.sh/helm/v4/cmd/helm@v4.3.3
+ARG HELM_HASH=h1:vg9PIJylWMmDbodbGctjtV+BOwRk+wzXLcJvRvCecGA=
 # Inlining Kubernetes' generated clients takes long, and rendering never calls them.
 ENV GOFLAGS="-gcflags=all=-dwarf=false '-gcflags=k8s.io/client-go/...=-dwarf=false -l'"
 RUN CGO_ENABLED=0 GOBIN=/opt/helm go install -trimpath -ldflags "-s -w" ${HELM} \
