@@ -23,10 +23,12 @@ from flowplane_engine.core.tables.instances import (
     Timer,
     Wait,
 )
+from flowplane_engine.core.waits.delayed import UNNOTICED_OUTAGE_MS
 
 if TYPE_CHECKING:
     from flowplane_engine.core.execution.execution import Execution
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.message_buffer import Message
     from flowplane_engine.core.waits.catching import EventCatcher
     from flowplane_engine.core.waits.conditions import Conditions
     from flowplane_engine.core.waits.messages import MessageBroker
@@ -71,7 +73,7 @@ class DueItems:
         """Return when `process` has something to do, or earlier."""
         if (
             self._waits_for_memory
-            or (self._has_kept_messages and not self._tokens.budgets.memory_limits.lacks_subscriptions)
+            or (self._has_kept_messages and not self._tokens.budgets.memory_limits.cells.lacks_subscriptions)
             or self._state.signals
             or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
         ):
@@ -90,7 +92,7 @@ class DueItems:
         if self._waits_for_memory and self._tokens.budgets.memory_limits.max_growth is None:
             self._waits_for_memory = False
             state.due.rebuild()
-        if self._has_kept_messages and not self._tokens.budgets.memory_limits.lacks_subscriptions:
+        if self._has_kept_messages and not self._tokens.budgets.memory_limits.cells.lacks_subscriptions:
             self._has_kept_messages = False
             state.due.rebuild()
         while self._refused_starts:
@@ -134,7 +136,7 @@ class DueItems:
 
     def _process_item(self, key: int, due: int) -> None:
         if key in self._state.messages:
-            self._has_kept_messages |= not self._messages.expire(self._state.messages[key])
+            self._expire(self._state.messages[key])
             return
         wait = self._state.waits.get(key)
         if wait is None or wait.due != due:
@@ -163,6 +165,14 @@ class DueItems:
                     self._conditions.block(wait, IncidentReason.LIMIT, excess)
                 else:
                     self._tokens.changes.unchecked[key] = wait
+
+    def _expire(self, message: Message) -> None:
+        if self._messages.expire(message):
+            return
+        if self._tokens.budgets.memory_limits.cells.lacks_subscriptions:
+            self._has_kept_messages = True
+        else:
+            self._state.due.add(message.expires_at + UNNOTICED_OUTAGE_MS, message.key)
 
     def _is_refused_start(self, wait: Wait) -> bool:
         if wait.owner.key in self._state.processes:

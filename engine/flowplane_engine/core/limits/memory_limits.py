@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import LATEST_FORMAT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable
 
     from flowplane_engine.core.records.requests import Controls
     from flowplane_engine.core.state.state import State
@@ -41,23 +42,6 @@ class Limits(NamedTuple):
     document_count: int = 20_000
 
 
-class RemotePartitions(NamedTuple):
-    """What the partitions of other cells have reported. A node has no replicas of them.
-
-    Attributes:
-        has_signals: one of them is delivering a signal in portions.
-        stopped_subscriptions: the keys of message subscriptions whose trees are stopped, and must not grow.
-        signal_starts: how many processes a signal of each name starts.
-    """
-
-    has_signals: bool
-    stopped_subscriptions: frozenset[int]
-    signal_starts: Mapping[str, int]
-
-
-_NO_OTHER_CELLS: Final = RemotePartitions(has_signals=False, stopped_subscriptions=frozenset(), signal_starts={})
-
-
 @dataclass(slots=True)
 class MemoryLimits:
     """The node's memory and its shortages. Only a leader's decisions depend on these, so nodes need not agree.
@@ -70,8 +54,6 @@ class MemoryLimits:
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
         list_others: returns this node's replicas of the other partitions of its cell.
         find_common_format: returns the highest data format that all running nodes read.
-        lacks_subscriptions: another cell may have subscriptions that an outage has kept from this partition. Expired
-            messages that nobody has received are kept for those.
     """
 
     memory_bytes: int = 0
@@ -81,9 +63,7 @@ class MemoryLimits:
     max_growth: int | None = None
     list_others: Callable[[], Iterable[State]] = tuple
     find_common_format: Callable[[], int] = lambda: LATEST_FORMAT
-    remote: RemotePartitions = _NO_OTHER_CELLS
-    has_other_cells: bool = False
-    lacks_subscriptions: bool = False
+    cells: CellFacts = field(default_factory=CellFacts)
 
     @property
     def default_limits(self) -> Limits:
@@ -116,6 +96,7 @@ class MemoryLimits:
             raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Try again when instances have ended.")
 
     def check_new_work(self) -> None:
-        """Raise `CommandRejected` during a shortage."""
+        """Raise `CommandRejected` during a shortage, and while the outboxes for other cells are full."""
         if self.refusal:
             raise CommandRejected(RejectionCode.NO_ROOM, self.refusal)
+        self.cells.check_outboxes()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import gc
 import zlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
@@ -13,7 +14,7 @@ from msgspec.structs import asdict, replace
 from flowplane_engine.core.records.requests import AddPackedProcess
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.dialects import read_setting
-from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
+from flowplane_engine.languages.bpmn.graph import EventType, Process, ResourceKind
 from flowplane_engine.languages.bpmn.reader import restore_process
 
 if TYPE_CHECKING:
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 _BYTES_BETWEEN_COLLECTIONS: Final = 2 * 1024 * 1024
 # A compiled model takes about this many times the bytes of its file.
 MODEL_FACTOR: Final = 3
+_INDEXED_BYTES_AT_ONCE: Final = 32 * 1024
+# Stands for the name of a message that an expression computes.
+_ANY_NAME: Final = None
 
 
 class ProcessVersions(Mapping[int, Process]):
@@ -35,6 +39,9 @@ class ProcessVersions(Mapping[int, Process]):
         self._packed: dict[int, ProcessRow] = {}
         self._compiled: WeakValueDictionary[int, Process] = WeakValueDictionary()
         self._compiled_bytes = 0
+        # The ids of the processes that can wait for a message of each name, and the versions that this lacks.
+        self._catchers: dict[str | None, set[str]] = {}
+        self._unindexed: set[int] = set()
 
     def __contains__(self, key: object) -> bool:
         return key in self._packed
@@ -57,6 +64,7 @@ class ProcessVersions(Mapping[int, Process]):
     def add(self, row: ProcessRow) -> None:
         """Add a version."""
         self._packed[row.key] = replace(row, xml=zlib.compress(row.xml, 1))
+        self._unindexed.add(row.key)
         self._catalogue.add(row.key, [(ResourceKind.PROCESS, row.process_id, row.version)])
 
     def remove(self, key: int) -> None:
@@ -64,6 +72,26 @@ class ProcessVersions(Mapping[int, Process]):
         del self._packed[key]
         self._tags.pop(key, None)
         self._compiled.pop(key, None)
+        if key in self._unindexed:
+            self._unindexed.remove(key)
+        else:
+            self._catchers = {}
+            self._unindexed = set(self._packed)
+
+    def may_wait_for(self, message_name: str, *, besides: Collection[str]) -> bool:
+        """Return whether an instance of any but these processes may subscribe to a message. In doubt, it may."""
+        self._index_some()
+        catchers = chain(self._catchers.get(message_name, ()), self._catchers.get(_ANY_NAME, ()))
+        return bool(self._unindexed) or any(process_id not in besides for process_id in catchers)
+
+    def _index_some(self) -> None:
+        """Compiling thousands of versions at once would stall the node."""
+        size = 0
+        while self._unindexed and size < _INDEXED_BYTES_AT_ONCE:
+            process = self[self._unindexed.pop()]
+            size += len(process.xml)
+            for name in _list_awaited_messages(process):
+                self._catchers.setdefault(name, set()).add(process.id)
 
     def read_id(self, key: int) -> str:
         """Return a version's process id."""
@@ -106,3 +134,11 @@ class ProcessVersions(Mapping[int, Process]):
         self._compiled[row.key] = process
         self._tags[row.key] = process.version_tag
         return process
+
+
+def _list_awaited_messages(process: Process) -> Iterator[str | None]:
+    for element in (process.root, *filter(None, process.elements)):
+        for catcher in element.catches:
+            event = catcher.event
+            if event is not None and event.type is EventType.MESSAGE:
+                yield event.name.text if event.name.is_constant else _ANY_NAME

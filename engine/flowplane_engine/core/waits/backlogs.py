@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
-from flowplane_engine.core.records.requests import Subscribe
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.waits.delayed import find_delayed_start
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import Subscribe
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message
@@ -82,18 +83,12 @@ class Backlogs:
         """Add the buffered messages that fit into the portion, and return whether all did."""
         topic = (subscription.name, subscription.correlation_key)
         count = MESSAGES_AT_ONCE - portion.count + 1
-        at = self.find_delayed_start(subscription)
+        at = find_delayed_start(self._tokens, subscription)
         for message in self._state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at):
             if not portion.take(message):
                 return False
             messages.append(message)
         return True
-
-    def find_delayed_start(self, subscription: MessageSubscription | Subscribe) -> int:
-        """Return when a subscription began if an outage may have delayed it, or else 0."""
-        if isinstance(subscription, Subscribe) and self._tokens.budgets.memory_limits.lacks_subscriptions:
-            return min(subscription.opened_at, self._state.now)
-        return 0
 
     def end(self, key: int) -> None:
         """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
@@ -113,7 +108,7 @@ class Backlogs:
     def _is_held(self, key: int) -> bool:
         """Return whether a subscription's tree is stopped, and must not grow."""
         memory_limits = self._tokens.budgets.memory_limits
-        if key in memory_limits.remote.stopped_subscriptions:
+        if key in memory_limits.cells.reported.stopped_subscriptions:
             return True
         return any(is_stopped(state, key) for state in (self._state, *memory_limits.list_others()))
 

@@ -246,6 +246,7 @@ class EventCatcher:
         memory_limits = self._tokens.budgets.memory_limits
         if excess := find_excess(variables, len(subscriptions or ())):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
+        memory_limits.cells.check_outboxes()
         if memory_limits.refusal or memory_limits.is_tight:
             receivers = self._list_everywhere(name)
             if self._only_starts(name, receivers):
@@ -272,7 +273,8 @@ class EventCatcher:
                 self._tokens.budgets.check_start(*(receiver.owner.element.id for receiver in receivers))
             except CommandRejected as rejection:
                 raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
-        starts = sum(map(_is_start, receivers)) + self._tokens.budgets.memory_limits.remote.signal_starts.get(name, 0)
+        remote_starts = self._tokens.budgets.memory_limits.cells.reported.signal_starts.get(name, 0)
+        starts = sum(map(_is_start, receivers)) + remote_starts
         self._send_signal(
             subscriptions, self._tokens.chains.throw(instance, name, variables, starts), instance.root.key
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -27,6 +28,8 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
     memory_limits = tokens.budgets.memory_limits
     name, correlation_key = topic
     if topic in state.message_subscriptions or topic in state.remote_subscriptions:
+        if memory_limits.cells.full_outboxes:
+            _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
             local = state.message_subscriptions.by_process(topic)
             remote = state.remote_subscriptions.by_process(topic)
@@ -58,3 +61,12 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
             f"No instance waits for this message, and the quota of {quota // MEGABYTE:,} MB for such messages is used "
             f"up. Those named {name!r} take {own / MEGABYTE:,.1f} MB. Delete unwanted messages, or raise the quota.",
         )
+
+
+def _check_outboxes(tokens: Tokens, topic: Topic) -> None:
+    """A subscription that takes every message could fill an outbox without end."""
+    cells = tokens.budgets.memory_limits.cells
+    for queue in tokens.state.remote_subscriptions.by_process(topic).values():
+        receiver = next(iter(queue.values()))
+        if not receiver.is_once and partition_of_key(receiver.key) in cells.full_outboxes:
+            cells.check_outboxes()

@@ -28,6 +28,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.tables.message_buffer import Message
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
+from flowplane_engine.core.waits.delayed import find_delayed_start, may_be_needed
 from flowplane_engine.core.waits.message_quota import check_message
 
 if TYPE_CHECKING:
@@ -80,7 +81,7 @@ class MessageBroker:
                 "already and has not expired.",
             )
         state.pages.load_subscribers((name, correlation_key))
-        is_kept = ttl_ms > 0 or self._tokens.budgets.memory_limits.lacks_subscriptions
+        is_kept = ttl_ms > 0 or self._tokens.budgets.memory_limits.cells.lacks_subscriptions
         check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
         # One instance of each process gets it.
         processes = {
@@ -104,7 +105,7 @@ class MessageBroker:
 
     def expire(self, message: Message) -> bool:
         """Drop a message whose time is over, unless a delayed subscription may need it. Return whether it is gone."""
-        if self._tokens.budgets.memory_limits.lacks_subscriptions and not message.received_by:
+        if may_be_needed(self._tokens, message):
             return False
         self._tokens.emit(MessageExpired(message.key))
         return True
@@ -303,7 +304,7 @@ class MessageBroker:
         """Return the messages that a subscription gets now. If it takes only one, the caller must stop after that."""
         if subscription.is_once:
             topic = (subscription.name, subscription.correlation_key)
-            at = self.backlogs.find_delayed_start(subscription)
+            at = find_delayed_start(self._tokens, subscription)
             return self._state.list_buffered(subscription.process_id, topic, at=at)
         return self.backlogs.take_portion(subscription, portion, after)
 
@@ -312,7 +313,7 @@ class MessageBroker:
     def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
         if wait.key in self._state.waits:
             request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
-            if self._tokens.budgets.memory_limits.has_other_cells:
+            if self._tokens.budgets.memory_limits.cells.has_other_cells:
                 request.opened_at = self._state.now
             self._tokens.send(home, request)
 

@@ -34,7 +34,7 @@ class PartitionReport(msgspec.Struct, frozen=True, omit_defaults=True):
         term: the log's position when the node took over. Of two nodes that say they lead, the later one does.
         known_partitions: see `Replica`.
         elements: how many element instances are active.
-        has_signals, stopped_subscriptions, signal_starts: see `core.limits.memory_limits.RemotePartitions`.
+        has_signals, stopped_subscriptions, signal_starts: see `core.limits.cell_facts.RemotePartitions`.
     """
 
     term: int

@@ -38,9 +38,9 @@ class ShipmentReceiver:
         self._behind: set[int] = set()
         self._awaited: dict[int, float] = {}
         self._stopped: frozenset[int] = frozenset()
-        self._limits = replica.partition.memory_limits
-        self._limits.has_other_cells = True
-        self._limits.lacks_subscriptions = True
+        self._facts = replica.partition.memory_limits.cells
+        self._facts.has_other_cells = True
+        self._facts.lacks_subscriptions = True
         replica.listeners.append(self._notice_change)
         node.cells.listeners.append(self._follow_leaders)
 
@@ -115,14 +115,14 @@ class ShipmentReceiver:
         self._is_leading = is_leading
         if not is_leading or self._behind:
             # A new leader expires messages before its first batch, so a follower must be prepared.
-            self._limits.lacks_subscriptions = True
-        elif self._limits.lacks_subscriptions and not self._has_remote_backlogs():
-            self._limits.lacks_subscriptions = False
+            self._facts.lacks_subscriptions = True
+        elif self._facts.lacks_subscriptions and not self._has_remote_backlogs():
+            self._facts.lacks_subscriptions = False
             replica.partition.request_commit()
 
     def _has_remote_backlogs(self) -> bool:
         """Return whether a subscription of another cell is still getting its messages in portions."""
-        moving = self._replica.state.backlogs.keys() - self._limits.remote.stopped_subscriptions
+        moving = self._replica.state.backlogs.keys() - self._facts.reported.stopped_subscriptions
         return any(partition_of_key(key) not in self._own_partitions for key in moving)
 
     def _follow_leaders(self) -> None:
@@ -130,7 +130,7 @@ class ShipmentReceiver:
         for sender in self._replica.received:
             if leaders.get(sender) != self._leaders.get(sender):
                 self._behind.add(sender)
-                self._limits.lacks_subscriptions = True
+                self._facts.lacks_subscriptions = True
                 if sender in leaders:
                     self._awaited[sender] = time.monotonic() + _CATCH_UP_SECONDS
         self._leaders = leaders

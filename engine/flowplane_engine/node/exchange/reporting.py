@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.limits.memory_limits import RemotePartitions
+from flowplane_engine.core.limits.cell_facts import RemotePartitions
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.tables.instances import SignalSubscription
 from flowplane_engine.node.cells.reports import NodeReport, PartitionReport
@@ -83,7 +83,7 @@ class CellReporter:
     def _follow_reports(self) -> None:
         node = self._node
         reports = node.cells.partitions
-        earlier = node.first_replica.partition.memory_limits.remote
+        earlier = node.first_replica.partition.memory_limits.cells.reported
         # Signals that are thrown while the first partition is down start their instances when it returns.
         signal_starts = reports.get(FIRST_PARTITION, earlier).signal_starts
         remote = RemotePartitions(
@@ -92,7 +92,7 @@ class CellReporter:
             signal_starts=signal_starts,
         )
         for replica in node.replicas.values():
-            replica.partition.memory_limits.remote = remote
+            replica.partition.memory_limits.cells.reported = remote
             if earlier.stopped_subscriptions - remote.stopped_subscriptions:
                 replica.partition.request_commit()
 

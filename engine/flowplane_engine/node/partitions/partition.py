@@ -17,6 +17,7 @@ from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.flow.tracing import Tracer
+from flowplane_engine.core.limits.cell_facts import FULL_OUTBOXES
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.records.events import Event
@@ -42,7 +43,6 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
-_FULL_OUTBOXES = "Too much work waits for a cell that is down or behind. Try again when it has caught up."
 
 
 class Clock(Protocol):
@@ -105,7 +105,6 @@ class Partition:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         tracer: None while the cluster exports no traces.
         is_frozen: the partition runs no command, although this node may lead.
-        has_full_outboxes: too many requests wait for other cells, so new work is refused.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
@@ -113,7 +112,6 @@ class Partition:
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.tracer: Tracer | None = None
         self.is_frozen = False
-        self.has_full_outboxes = False
         self._is_halted = False
         self._freeze = NO_FREEZE
         self._is_replicated = is_replicated
@@ -241,9 +239,9 @@ class Partition:
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
             raise Overloaded(shortage.message)
-        if is_growing and self.has_full_outboxes:
+        if is_growing and self.memory_limits.cells.full_outboxes:
             self.counts.refusals += 1
-            raise Overloaded(_FULL_OUTBOXES)
+            raise Overloaded(FULL_OUTBOXES)
 
     def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.
@@ -258,9 +256,8 @@ class Partition:
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
         shortage = self._capacity.shortage
-        if shortage is not None or self.has_full_outboxes or self.memory_limits.refusal:
-            other_reason = _FULL_OUTBOXES if self.has_full_outboxes else ""
-            self.memory_limits.refusal = other_reason if shortage is None else shortage.message
+        if shortage is not None or self.memory_limits.refusal:
+            self.memory_limits.refusal = "" if shortage is None else shortage.message
             self.memory_limits.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
         self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)

@@ -86,7 +86,7 @@ class EventCalls:
         deadline = time.monotonic() + _SIGNAL_SECONDS
         while time.monotonic() < deadline:
             states = partition.engine.state, *partition.memory_limits.list_others()
-            if not any(state.signals for state in states) and not partition.memory_limits.remote.has_signals:
+            if not any(state.signals for state in states) and not partition.memory_limits.cells.reported.has_signals:
                 break
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
