@@ -74,6 +74,11 @@ class Layout:
         """The id that this cell's first node has in the cluster. With several cells, every node has a log server."""
         return (self.cell - FIRST_CELL) * self.replicas
 
+    @property
+    def cluster_node_id(self) -> int:
+        """This node's id in the whole cluster. `node_id` counts within its cell."""
+        return self.first_node + self.node_id
+
     def find_cell(self, partition: int) -> int:
         """Return the cell that has a partition."""
         if not self.cell_size:
@@ -152,6 +157,6 @@ class Layout:
         node = f"node {self.node_id} of a cluster with {self.replicas} log servers"
         homes = "" if self == self.original else f" --message-partitions {self.message_partitions}"
         if self.cell_size:
-            node = f"node {self.first_node + self.node_id} in cell {self.cell} ({self.replicas} nodes to a cell)"
+            node = f"node {self.cluster_node_id} in cell {self.cell} ({self.replicas} nodes to a cell)"
             return f"{node}, with --cells {self.cells} --partitions {self.cells * self.cell_size}{homes}"
         return f"{node if self.is_cluster else 'a single node'}, with --partitions {self.partitions}{homes}"

@@ -57,7 +57,7 @@ class OtherCells:
     describe: Callable[[], NodeReport]
 
     def __init__(self, layout: Layout) -> None:
-        self.own_id = layout.first_node + layout.node_id
+        self.own_id = layout.cluster_node_id
         self.reports: dict[int, NodeReport] = {}
         self.leaders: dict[int, int] = {}
         self.partitions: dict[int, PartitionReport] = {}

@@ -118,7 +118,7 @@ class DataWatch:
 
     async def decide_to_continue(self, _: Query) -> HttpResponse:
         """Answer `POST /continue`."""
-        node_id = self._folder.layout.first_node + self._folder.layout.node_id
+        node_id = self._folder.layout.cluster_node_id
         if self._is_decided or self._continuation.is_prepared:
             return json_response({"node_id": node_id})
         if (loss := self.find_loss()) is None:

@@ -78,7 +78,7 @@ class Placement:
         """One client must not fill one partition: its leader alone would run all those timers and jobs."""
         node = self._node
         first_node = node.layout.first_node
-        own_id = first_node + node.layout.node_id
+        own_id = node.layout.cluster_node_id
         sizes = {partition: self._count_elements(partition) for partition in leaders}
         fitting = [partition for partition, size in sizes.items() if size <= 2 * min(sizes.values()) + SURPLUS]
         loads = {first_node + member.node_id: member.load for member in node.members}

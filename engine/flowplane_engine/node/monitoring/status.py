@@ -92,7 +92,7 @@ class NodeStatus:
             "reason": node.problem or node.capacity.shortage or "",
             "is_idle": node.idling.is_on,
             "data_loss": node.describe_loss(),
-            "node_id": node.layout.first_node + node.layout.node_id,
+            "node_id": node.layout.cluster_node_id,
             "nodes": [node.layout.first_node + member.node_id for member in node.members],
             "cell": node.layout.cell,
             "cells": node.layout.cells,

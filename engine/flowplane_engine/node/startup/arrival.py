@@ -28,7 +28,7 @@ logger = logging.getLogger(__name__)
 @contextmanager
 def arriving(settings: Settings) -> Iterator[Callable[[], None]]:
     """Serve the management interface, and yield a function that reports the end of the prefetch. Raises `CannotRun`."""
-    node_id = settings.layout.first_node + settings.layout.node_id
+    node_id = settings.layout.cluster_node_id
     status = {
         "version": __version__,
         "state": "starting",
