@@ -23,6 +23,8 @@ logger = logging.getLogger(__name__)
 # A link is closed after this many of the observer's own ticks without a message, as with heartbeats within a cell.
 _DEAD_TICKS: Final = 3
 _REPORT_TOPIC: Final = "report"
+# Tells the nodes of a cell that the link with another of them has ended.
+LOST_LINK_TOPIC: Final = "lost link"
 # The first byte of a response.
 _ANSWERED: Final = b"+"
 _NOT_DONE: Final = b"-"
@@ -211,6 +213,9 @@ class OtherCells:
             report = self.reports.pop(link.node_id)
             logger.info("cell_link_closed cell=%d node=%d", report.cell, link.node_id)
             self._follow_reports()
+            for node_id, other in self.reports.items():
+                if other.cell == report.cell:
+                    self._by_node[node_id].channel.tell(_encode((LOST_LINK_TOPIC, b"")))
 
     async def _answer(self, link: _CellLink, message: bytes) -> bytes:
         link.silent_ticks = 0
