@@ -5,12 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.node.cells.links import keep_links
+from flowplane_engine.node.cells.other_cells import LOST_LINK_TOPIC
 from flowplane_engine.node.cluster.identity import make_link_identity
 from flowplane_engine.node.exchange.job_offers import JobOffers
 from flowplane_engine.node.exchange.receiving import ShipmentReceiver
 from flowplane_engine.node.exchange.reporting import CellReporter
 from flowplane_engine.node.exchange.sending import OutboxSender
-from flowplane_engine.node.exchange.shipments import SHIPMENT_TOPIC, decode_shipment, encode
+from flowplane_engine.node.exchange.shipments import FLUSH_TOPIC, SHIPMENT_TOPIC, decode_flush, decode_shipment, encode
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -30,9 +31,12 @@ class CellExchange:
         CellReporter(node, self._receivers)
         JobOffers(node)
         assert node.relay is not None
-        node.relay.senders = {replica.id: OutboxSender(node, replica) for replica in node.replicas.values()}
+        self._senders = {replica.id: OutboxSender(node, replica) for replica in node.replicas.values()}
+        node.relay.senders = self._senders
         node.relay.receivers = self._receivers
         node.cells.serve(SHIPMENT_TOPIC, self._receive)
+        node.cells.serve(FLUSH_TOPIC, self._flush)
+        node.cells.serve(LOST_LINK_TOPIC, self._wake)
 
     async def run(self) -> None:
         """Keep the links until this is cancelled. Raises `CannotRun`."""
@@ -43,3 +47,13 @@ class CellExchange:
     async def _receive(self, content: bytes) -> bytes:
         shipment = decode_shipment(content)
         return encode(await self._receivers[shipment.receiver].receive(shipment))
+
+    async def _flush(self, content: bytes) -> bytes:
+        sender, receiver = decode_flush(content)
+        await self._senders[sender].flush(receiver)
+        return b""
+
+    async def _wake(self, _: bytes) -> bytes:
+        """An idle node would take seconds longer to find that a node of its own cell has died."""
+        self._node.idling.note_work()
+        return b""

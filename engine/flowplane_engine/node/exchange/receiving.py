@@ -12,7 +12,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.requests import DeliverMessage, PartitionRequest
 from flowplane_engine.core.waits.backlogs import is_stopped
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
-from flowplane_engine.node.exchange.shipments import Shipment, ShipmentReceipt
+from flowplane_engine.node.exchange.shipments import FLUSH_TOPIC, Shipment, ShipmentReceipt, encode
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -58,6 +58,19 @@ class ShipmentReceiver:
                 self._awaited.clear()
             else:
                 await asyncio.sleep(_POLL_SECONDS)
+
+    async def fetch_requests(self) -> list[int]:
+        """Get all that the other cells have on disk for this partition. Return the partitions that did not deliver."""
+        senders = sorted(self._replica.received.keys() - set(self._own_partitions))
+        deliveries = await asyncio.gather(*map(self._fetch_from, senders))
+        return [sender for sender, has_delivered in zip(senders, deliveries, strict=True) if not has_delivered]
+
+    async def _fetch_from(self, sender: int) -> bool:
+        try:
+            await self._cells.ask_leader(sender, FLUSH_TOPIC, encode((sender, self._replica.id)), _CATCH_UP_SECONDS)
+        except (NotLeader, Unavailable):
+            return False
+        return True
 
     async def receive(self, shipment: Shipment) -> ShipmentReceipt:
         """Carry out all of a shipment, or nothing if earlier requests are missing.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
@@ -14,6 +15,7 @@ from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.records.requests import Renumber
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
 from flowplane_engine.node.exchange.shipments import SHIPMENT_TOPIC, Shipment, ShipmentReceipt, decode_receipt, encode
+from flowplane_engine.node.partitions.relay import DELIVERY_SECONDS
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
@@ -65,6 +67,16 @@ class OutboxSender:
             if not is_reached and not waits_for_link:
                 return False
             await self._confirmed.wait()
+
+    async def flush(self, receiver: int) -> None:
+        """Return once a receiver has all requests that are on disk now. Raises `NotLeader` otherwise."""
+        if not self._replica.partition.accepts_commands:
+            raise NotLeader
+        with suppress(TimeoutError):
+            async with asyncio.timeout(DELIVERY_SECONDS):
+                if await self.wait_for_delivery(receiver, self._replica.sent.get(receiver, 0), waits_for_link=False):
+                    return
+        raise NotLeader
 
     def count_pending(self) -> int:
         """Count the requests to other cells that are not known to have taken effect, if this node leads."""

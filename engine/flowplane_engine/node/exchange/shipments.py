@@ -7,6 +7,8 @@ from typing import Final
 import msgspec
 
 SHIPMENT_TOPIC: Final = "requests"
+# A receiver asks with this topic, and with the sender's and its own number, for all that the sender has on disk.
+FLUSH_TOPIC: Final = "flush"
 
 
 # Nodes of neighbouring releases exchange these, so new fields come last and have a default.
@@ -37,3 +39,4 @@ class ShipmentReceipt(msgspec.Struct, array_like=True):
 encode = msgspec.msgpack.Encoder().encode
 decode_shipment = msgspec.msgpack.Decoder(Shipment).decode
 decode_receipt = msgspec.msgpack.Decoder(ShipmentReceipt).decode
+decode_flush = msgspec.msgpack.Decoder(tuple[int, int]).decode

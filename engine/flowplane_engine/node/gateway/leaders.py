@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.partitions.relay import ReceiverFromCells
 
 CALL_TOPIC: Final = "call"
 # A call waits this long for a leader, so that most clients never notice a change.
@@ -131,6 +132,9 @@ class Leaders:
         if relay and relay.receivers and name in _MESSAGES:
             await relay.receivers[partition].wait_until_current()
         response = await self._handlers[partition][name](request)
+        if name == "CorrelateMessage" and relay and relay.receivers and not response.message_key:
+            await self._fetch_subscriptions(relay.receivers[partition])
+            response = await self._handlers[partition][name](request)
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
         if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)
@@ -142,3 +146,10 @@ class Leaders:
             if not is_delivered:
                 raise Refused("The change is stored, but has not reached all cells yet.", RpcStatus.UNAVAILABLE)
         return response
+
+    async def _fetch_subscriptions(self, receiver: ReceiverFromCells) -> None:
+        """Nobody may be told that no instance waits while a subscription could be held up in another cell."""
+        if silent := await receiver.fetch_requests():
+            cell = self._node.layout.find_cell(silent[0])
+            message = f"An instance in cell {cell} may wait for this message, but that cell does not answer."
+            raise Refused(f"{message} Nothing was done. Try again, or publish the message.", RpcStatus.UNAVAILABLE)

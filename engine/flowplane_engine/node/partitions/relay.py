@@ -35,6 +35,7 @@ class ReceiverFromCells(Protocol):
     """See `node.exchange.receiving`."""
 
     async def wait_until_current(self) -> None: ...
+    async def fetch_requests(self) -> list[int]: ...
 
 
 class Relay:

@@ -12,6 +12,7 @@ from tests.languages.bpmn.build import end, message, process, receive_task, serv
 from tests.node.cells.cells import Cells
 from tests.node.damage import crash, cut_in_record
 from tests.node.process import has_unhandled_failure, run_command
+from tests.node.rest.client import Rest, assert_refused
 
 pytestmark = pytest.mark.faults
 
@@ -81,6 +82,17 @@ def test_a_message_outlasts_its_time_to_live_while_its_subscription_is_held_up(c
     cluster.start(1, 0)
 
     assert list_paid(cluster, orders) == orders
+
+
+def test_a_correlation_is_not_told_that_nobody_waits_while_a_cell_is_silent(cluster):
+    body = {"name": "paid", "correlationKey": key_at(1, 2)}
+    with Rest(cluster.nodes[0].port) as rest:
+        assert_refused(rest.send("POST", "messages/correlation", **body), 404, "No instance takes")
+
+        with cluster.paused(1):
+            assert_refused(rest.send("POST", "messages/correlation", **body), 503, "An instance in cell 2 may wait")
+            (own,) = start_orders(cluster, [0], on=1, home=1)
+            assert rest.post("messages/correlation", **body)["processInstanceKey"] == str(own)
 
 
 def test_a_deployment_is_not_confirmed_while_a_cell_lacks_it(cluster):
