@@ -188,8 +188,14 @@ def count_cells_with_data(desired: DesiredCluster, observed: ObservedCluster) ->
     """Return how many cells this observation shows to have data. None of them may start empty again."""
     if is_applied(desired, observed) and is_steady(desired, observed):
         return desired.size.cells
-    serving = len(desired.cells_with_data) if observed.available else 0
-    return max(serving, count_cells(desired.size, observed.open_partitions))
+    count = len(desired.cells_with_data) if observed.available or desired.requires_data else 0
+    count = max(count, count_cells(desired.size, observed.open_partitions))
+    # After a restart, the first cell counts a new one's partition as open only once it has heard from that cell.
+    # Nodes without a log server, which an earlier size may have left, have the ids of a second cell.
+    has_cells = any(node.cells > 1 and desired.is_in_new_cell(node.node_id) for node in observed.nodes)
+    while has_cells and count + 1 in observed.serving_cells:
+        count += 1
+    return count
 
 
 def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:

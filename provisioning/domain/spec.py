@@ -315,6 +315,7 @@ class ObservedCluster:
             it, so it names objects and fields but never their values.
         may_lack_isolation: the drift affects what protects tenants from each other, or has prevented that comparison.
         available: the engine reports that every partition has a leader and is healthy, in every cell with data.
+        serving_cells: the cells in which that is so, whatever the state of the others.
         healthy_partitions: the number of such partitions.
         open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
         client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
@@ -354,6 +355,7 @@ class ObservedCluster:
     drift: str = ""
     may_lack_isolation: bool = False
     available: bool = False
+    serving_cells: frozenset[int] = frozenset()
     healthy_partitions: int = 0
     open_partitions: int = 0
     client_failure: str = ""

@@ -18,7 +18,7 @@ from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus, Transfer
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.store_access import StoreAccess
-from provisioning.domain.cells import FIRST_CELL, log_nodes_of
+from provisioning.domain.cells import FIRST_CELL, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (
@@ -120,6 +120,7 @@ class FakeRegion:
         slow: starts, stops, backups, restores and releases stay in progress until `finish()`.
         crash_on_start: engines exit right after they start.
         crashing_release: engines of this release exit right after they start.
+        crashing_nodes: the nodes with these ids do so too.
         damaged: the timeline whose data is unreadable. Engines on it report damage and never become healthy.
         failing: the tasks that fail: "backup", "restore".
         archive_failure: why every engine fails to archive its log.
@@ -142,6 +143,7 @@ class FakeRegion:
     writes_backups: bool = False
     crash_on_start: bool = False
     crashing_release: str = ""
+    crashing_nodes: set[int] = field(default_factory=set)
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
     volumes: list[FoundVolume] = field(default_factory=list)
@@ -154,6 +156,7 @@ class FakeRegion:
     archived_ends: list[int] | None = None
     attention: int | None = None
     has_monitors: bool | None = False
+    open_partitions: int = 0
     age_seconds: float = 0.0
     jwks: Mapping[str, Any] | None = None
     region_record: Mapping[str, Any] = field(default_factory=dict)
@@ -193,16 +196,19 @@ class FakeRegion:
             frozen = {"frozen_for": cluster.frozen_for, "is_frozen": True}
             nodes, cluster.awaited = tuple(replace(node, **frozen) if node.running else node for node in nodes), None
         replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
-        has_majority = all(
-            sum(node.healthy for node in nodes if node.node_id in log_nodes_of(desired.size, cell)[:replicas])
+        serving_cells = frozenset(
+            cell
+            for cell in list_cells(desired.size)
+            if sum(node.healthy for node in nodes if node.node_id in log_nodes_of(desired.size, cell)[:replicas])
             > replicas // 2
-            for cell in desired.cells_with_data
         )
+        has_majority = serving_cells.issuperset(desired.cells_with_data)
         observed = replace(
             base,
             exists=True,
             nodes=nodes,
             available=has_majority and self.has_leaders and NodeStatus.LOG_LOST_RECORDS not in cluster.blocked.values(),
+            serving_cells=serving_cells,
             waits_for=next((status.message for status in cluster.blocked.values()), ""),
             data=self._data_of(cluster, desired),
             data_detail=self.restore_failure.message if "restore" in self.failing else "",
@@ -228,6 +234,7 @@ class FakeRegion:
             management_failure=self.management_failure,
             attention=self.attention,
             has_monitors=self.has_monitors,
+            open_partitions=self.open_partitions,
         )
         return with_loss(observed, desired, cluster.data_loss)
 
@@ -301,7 +308,7 @@ class FakeRegion:
         for node_id in nodes:
             node = cluster.nodes.setdefault(node_id, FakeNode(timeline=desired.data.timeline))
             if not node.running:
-                self._launch(cluster, node, desired)
+                self._launch(cluster, node, desired, crashes=node_id in self.crashing_nodes)
         if desired.placement.prefetch:
             cluster.awaited, cluster.frozen_for = desired.data.source, desired.data.timeline
         elif desired.placement.starts_frozen:
@@ -311,7 +318,7 @@ class FakeRegion:
         cluster.manifest = {**desired.manifest, "audience": desired.audience}
         self._raise("start", self.faults_after)
 
-    def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster) -> None:
+    def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster, *, crashes: bool) -> None:
         previous = (node.release, node.timeline)
         current = (desired.release.version, desired.data.timeline)
         keeps_copy = desired.size.nodes == 1 or node.timeline != desired.data.timeline
@@ -319,7 +326,7 @@ class FakeRegion:
             node.previous = None
         elif node.release and previous != current and keeps_copy:
             node.previous = previous
-        crashes = self.crash_on_start or self.crashing_release == desired.release.version
+        crashes |= self.crash_on_start or self.crashing_release == desired.release.version
         node.is_single = desired.size.nodes == 1
         node.cells = desired.size.cells
         crashes |= node.is_single and node.has_joined

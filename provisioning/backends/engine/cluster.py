@@ -55,6 +55,7 @@ def with_health(
     serving = {node_id for node_id, report in reports.items() if report.has_all_leaders(cell_partitions)}
     down = needed - {cell_of(size, node_id) for node_id in serving}
     cut_off = {node_id for node_id in serving if (needed - down).intersection(reports[node_id].unreachable_cells)}
+    serving_cells = frozenset(cell_of(size, node_id) for node_id in serving - cut_off)
     healthy = (max((it.healthy_partitions for it in _of_cell(size, cell, reports)), default=0) for cell in needed)
     waits_for = observed.waits_for or choose_message(size, ((node_id, _CUT_OFF) for node_id in sorted(cut_off)))
     if down and down != needed:
@@ -62,7 +63,8 @@ def with_health(
     return replace(
         observed,
         nodes=tuple(replace(node, healthy=False) if node.node_id in cut_off else node for node in observed.nodes),
-        available=needed <= {cell_of(size, node_id) for node_id in serving - cut_off},
+        available=needed <= serving_cells,
+        serving_cells=serving_cells,
         healthy_partitions=sum(min(count, cell_partitions) for count in healthy),
         open_partitions=open_partitions,
         waits_for=waits_for,
@@ -167,7 +169,8 @@ def with_loss(observed: ObservedCluster, desired: DesiredCluster, loss: DataLoss
     message = loss.explain(desired.decision_about(loss))
     if desired.size.cells > 1:
         message = f"Cell {loss.cell} has stopped. {message}"
-    return replace(observed, data_loss=loss, available=False, healthy_partitions=0, waits_for=message)
+    observed = replace(observed, available=False, serving_cells=observed.serving_cells - {loss.cell})
+    return replace(observed, data_loss=loss, healthy_partitions=0, waits_for=message)
 
 
 def choose_message(size: DesiredSize, messages: Iterable[tuple[int, str]]) -> str:

@@ -153,6 +153,10 @@ class ClusterFolder:
         """Whether the cluster has ever run. The first node is launched first, and its lock outlives the folder."""
         return self.node(0).lock.exists()
 
+    def cell_marker(self, cell: int) -> Path:
+        """Return the file that is written before the first launch of an added cell, outside its nodes' folders."""
+        return self.path / f"cell-{cell}.json"
+
     def node(self, node_id: int) -> NodeFolder:
         """Return a node's files. The first node's are in the cluster's folder itself, whatever the cluster's size."""
         if node_id == 0:

@@ -8,9 +8,14 @@ from datetime import UTC, datetime
 from provisioning.backends.local.files import tail
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import has_cell_data
-from provisioning.domain.cells import cell_of, log_nodes_of
+from provisioning.domain.cells import cell_of, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
-from provisioning.domain.spec import DesiredSize
+from provisioning.domain.spec import DesiredCluster, DesiredSize
+
+
+def list_used_cells(cluster: ClusterFolder, desired: DesiredCluster) -> list[int]:
+    """Return the cells that must have their folders. An added cell takes work without waiting for Flowplane."""
+    return [it for it in list_cells(desired.size) if it in desired.cells_with_data or cluster.cell_marker(it).exists()]
 
 
 def find_lost_folders(cluster: ClusterFolder, size: DesiredSize, cell: int) -> DataLoss | None:

@@ -25,7 +25,7 @@ from provisioning.backends.engine.node import (
 from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
-from provisioning.backends.local.lost_folders import find_lost_folders
+from provisioning.backends.local.lost_folders import find_lost_folders, list_used_cells
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.status import find_report
@@ -96,7 +96,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
     for_clients = {state.node.node_id: state.report for state in states if state.report and state.takes_clients}
     observed = with_health(with_reports(observed, desired, reports), desired, for_clients)
     observed = with_damage(observed, desired.size, [state.node.node_id for state in states if state.is_damaged])
-    lost_folders = (find_lost_folders(cluster, desired.size, cell) for cell in desired.cells_with_data)
+    lost_folders = (find_lost_folders(cluster, desired.size, cell) for cell in list_used_cells(cluster, desired))
     loss = choose_loss(desired, reports, filter(None, lost_folders))
     return _add_backup(with_loss(observed, desired, loss), desired, cluster)
 

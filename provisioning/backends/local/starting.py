@@ -21,7 +21,7 @@ from provisioning.backends.local import capacity
 from provisioning.backends.local.environment import build_environment
 from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, remove, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
-from provisioning.backends.local.lost_folders import find_lost_folders
+from provisioning.backends.local.lost_folders import find_lost_folders, list_used_cells
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.ports import ClusterPorts, read_ports
 from provisioning.backends.local.record import EngineRecord, find_running, has_cell_data
@@ -130,7 +130,7 @@ class EngineStarter:
         """Return the cells of these nodes that have run before, and in which too few nodes still have their data."""
         if not self.cluster.was_launched:
             return set()
-        empty_cells = {cell for cell in self.desired.cells_with_data if not self._has_data(cell)}
+        empty_cells = {cell for cell in list_used_cells(self.cluster, self.desired) if not self._has_data(cell)}
         return {cell for node in nodes if (cell := self._cell_of(node)) in empty_cells and not self._is_restore(node)}
 
     def _lost_data_error(self, cells: set[int]) -> RegionUnreachable:
@@ -192,6 +192,10 @@ class EngineStarter:
                 _make_folder(folder, 0o700, engine_owner)
             if not node.has_data:
                 write_json(node.data_marker, {"id": str(self.cluster.cluster_id)}, is_durable=True)
+        for cell in {self._cell_of(node) for node in nodes if self.desired.is_in_new_cell(node.node_id)}:
+            # An interrupted start may have left most of the cell without folders, which is no loss.
+            if self._has_data(cell):
+                write_json(self.cluster.cell_marker(cell), {"cell": cell}, is_durable=True)
 
     def _launch(self, node: NodeFolder, ports: ClusterPorts) -> None:
         run_launcher(

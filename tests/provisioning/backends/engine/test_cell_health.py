@@ -42,6 +42,14 @@ def test_a_new_cell_is_needed_from_its_first_partition_on(open_partitions, is_ne
     assert bool(unrecorded_cell(growing, observed)) is is_needed
 
 
+def test_a_new_cell_has_data_once_it_serves_although_the_first_cell_is_down():
+    growing = replace(DESIRED, new_cells=1)
+    observed = observe(dict.fromkeys((3, 4, 5), replace(SERVING, open_partitions=3)), growing)
+    for cells in (1, 2):
+        nodes = tuple(replace(node, cells=cells) for node in observed.nodes)
+        assert planner.count_cells_with_data(growing, replace(observed, nodes=nodes)) == cells
+
+
 @pytest.mark.parametrize(("node_ids", "is_available"), [((3,), True), ((3, 4, 5), False)])
 def test_a_node_that_cannot_reach_a_serving_cell_is_unhealthy(node_ids, is_available):
     observed = observe(ALL | dict.fromkeys(node_ids, replace(SERVING, unreachable_cells=(1,))))

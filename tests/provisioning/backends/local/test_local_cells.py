@@ -24,6 +24,13 @@ def settings_of(harness, cluster, node_id):
     return {name.removeprefix("FLOWPLANE_ENGINE_"): value for name, value in variables.items()}
 
 
+def kill(harness, cluster, node_ids):
+    for node_id in node_ids:
+        process = harness.record(cluster, node_id).process
+        process.signal(signal.SIGKILL)
+        assert process.wait(60)
+
+
 def test_a_new_cell_starts_empty_and_moves_no_port(harness):
     first = harness.desired(size=THREE_NODES, requires_data=True)
     harness.start(first)
@@ -44,10 +51,7 @@ def test_a_new_cell_starts_empty_and_moves_no_port(harness):
 def test_a_cell_without_its_folders_stays_down_while_the_other_restarts(harness, size, lost):
     cluster = harness.desired(size=doubled(size), requires_data=True)
     harness.start(cluster)
-    for node_id in (0, *lost):
-        process = harness.record(cluster, node_id).process
-        process.signal(signal.SIGKILL)
-        assert process.wait(60)
+    kill(harness, cluster, (0, *lost))
     for node_id in lost:
         shutil.rmtree(harness.folder(cluster).node(node_id).data)
 
@@ -55,3 +59,21 @@ def test_a_cell_without_its_folders_stays_down_while_the_other_restarts(harness,
         harness.start(cluster)
 
     assert [node.node_id for node in harness.backend.observe(cluster).nodes if not node.running] == lost
+
+
+@pytest.mark.parametrize(("size", "lost"), [(SMALL, [1]), (THREE_NODES, [3, 4, 5])])
+def test_a_new_cell_that_has_run_does_not_start_empty_before_it_is_recorded(harness, size, lost):
+    first = harness.desired(size=size, requires_data=True)
+    growing = replace(first, size=doubled(size), new_cells=1)
+    for cluster in (first, growing):
+        harness.start(cluster)
+        kill(harness, cluster, cluster.node_ids)
+    for node_id in lost:
+        shutil.rmtree(harness.folder(growing).node(node_id).path)
+
+    with pytest.raises(RegionUnreachable, match="Cell 2: The folder"):
+        harness.start(growing)
+
+    observed = harness.backend.observe(growing)
+    assert [node.node_id for node in observed.nodes if node.running] == list(first.node_ids)
+    assert size == SMALL or observed.data_loss.empty_nodes == (3, 4, 5)
