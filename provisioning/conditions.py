@@ -9,6 +9,7 @@ from dataclasses import dataclass, fields, replace
 from datetime import datetime, timedelta
 from typing import Any
 
+from provisioning.domain.cells import HELD_BY_MONITORS
 from provisioning.domain.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
 from provisioning.domain.history_losses import ALERTED_FOR, REPORTED_FOR, HistoryState
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
@@ -18,6 +19,8 @@ from provisioning.planner import Action, RepairDrift
 ARCHIVE_FAILING = "ArchiveFailing"
 # The reason of `Applied` while a node runs with earlier settings of its region.
 SETTINGS_CHANGED = "RegionSettingsChanged"
+# The reason of `Applied` while monitors keep the further cells from taking work.
+_CELLS_UNUSED = "CellsUnused"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
 # Teams are promised that a revoked token stops working within this time.
 MAX_REVOCATION_DELAY = timedelta(minutes=1)
@@ -184,6 +187,11 @@ def archive_warning(conditions: Sequence[Condition]) -> str:
     return next((condition.message for condition in conditions if condition.reason == ARCHIVE_FAILING), "")
 
 
+def cells_warning(conditions: Sequence[Condition]) -> str:
+    """Return the message that says why only the first cell takes work, or ""."""
+    return next((condition.message for condition in conditions if condition.reason == _CELLS_UNUSED), "")
+
+
 def _describe_archive_failure(cause: str) -> str:
     return (
         f"The log is not being archived, so the latest changes cannot be restored. {cause} The cluster keeps serving, "
@@ -229,6 +237,8 @@ def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
     if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
         if observed.has_outdated_settings:
             return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings apply from the next restart."
+        if observed.is_held_by_monitors(desired.size):
+            return ConditionStatus.TRUE, _CELLS_UNUSED, HELD_BY_MONITORS
         return ConditionStatus.TRUE, "DigestMatches", ""
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
 

@@ -300,8 +300,10 @@ def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> A
         return Wait(StepKind.AWAIT_HEALTHY)
     if surplus := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
         return RetireNodes(surplus)
+    # A backup of one cell may bring monitors. All its data is served then, and nobody may be there to delete them.
+    is_complete = observed.is_held_by_monitors(desired.size) and not desired.is_resizing
     # Surplus nodes are retired first, because added partitions stay closed while any node runs fewer partitions.
-    if 0 < observed.open_partitions < desired.size.partitions:
+    if 0 < observed.open_partitions < desired.size.partitions and not is_complete:
         return Wait(StepKind.AWAIT_HEALTHY)
     if desired.backup is not None and observed.backup is not TaskState.DONE:
         if observed.backup is TaskState.RUNNING:

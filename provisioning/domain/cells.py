@@ -9,6 +9,7 @@ from math import ceil
 from typing import Protocol
 
 FIRST_CELL = 1
+HELD_BY_MONITORS = "Only the first cell takes work while the cluster has monitors. Delete the monitors."
 
 
 class Layout(Protocol):

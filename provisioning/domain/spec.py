@@ -164,6 +164,7 @@ class DesiredCluster:
         loss_accepted_at: when an operator decided to continue without lost data, until that is carried out.
         loss_accepted_cell: the cell that this decision was about.
         new_cells: how many of the last cells a resize is still adding. A change restarts nothing.
+        is_resizing: a resize is open, which is complete only when all partitions take instances.
     """
 
     cluster_id: UUID
@@ -188,6 +189,7 @@ class DesiredCluster:
     loss_accepted_at: datetime | None = None
     loss_accepted_cell: int = FIRST_CELL
     new_cells: int = 0
+    is_resizing: bool = False
 
     @property
     def digest(self) -> str:
@@ -396,6 +398,10 @@ class ObservedCluster:
     def frozen_for(self) -> int:
         """The number of the latest move for which any node takes no clients, or 0."""
         return max((node.frozen_for for node in self.nodes), default=0)
+
+    def is_held_by_monitors(self, size: DesiredSize) -> bool:
+        """Return whether the engine adds the size's further cells only after a person has deleted its monitors."""
+        return size.cells > 1 and bool(self.has_monitors) and 0 < self.open_partitions < size.partitions
 
     def is_frozen_for(self, number: int) -> bool:
         """Return whether the whole cluster has come to rest for this move."""

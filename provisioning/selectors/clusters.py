@@ -97,6 +97,11 @@ class ClusterDetail:
         return archive_warning(self.conditions)
 
     @property
+    def cells_warning(self) -> str:
+        """Why only the first of several cells takes work, or ""."""
+        return conditions.cells_warning(self.conditions)
+
+    @property
     def notice(self) -> str:
         """Why the usual changes are refused; "" on Flowplane's own engine."""
         return "" if self.is_managed else Unmanaged.of(self.row.release_id).message

@@ -111,6 +111,8 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         is_before_release_change=annotated.pending_backup_reason in RELEASE_CHANGES.values(),
     )
     situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
+    if situation.operation is OperationKind.RESIZE:
+        desired = replace(desired, is_resizing=True)
     if situation.operation is OperationKind.CONTINUE:
         desired = replace(desired, loss_accepted_at=row.loss_accepted_at, loss_accepted_cell=row.loss_accepted_cell)
     attempts = Attempts(

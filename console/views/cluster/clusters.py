@@ -307,6 +307,7 @@ def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) ->
     shown = [
         detail.archive_warning,
         detail.history_warning,
+        detail.cells_warning,
         *([operation.waits_for, operation.error_message] if operation else []),
     ]
     if refusal := policy.maintenance_refusal(detail.situation):

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, Transfer
-from provisioning.domain.cells import FIRST_CELL, cell_of, count_cells, list_cells, log_nodes_of
+from provisioning.domain.cells import FIRST_CELL, HELD_BY_MONITORS, cell_of, count_cells, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.operator_notes import with_note
@@ -25,7 +25,6 @@ _HISTORY_ORDER = (
     HistoryState.UNKNOWN,
     HistoryState.KEPT,
 )
-_HELD_BY_MONITORS = "The new cells take no work while the cluster has monitors. Delete the monitors."
 _CUT_OFF = with_note(
     "It cannot reach all other cells. If that lasts, an operator must act.", "Check the network between the cells."
 )
@@ -85,7 +84,7 @@ def with_reports(
         history=_find_worst_history(desired, reports),
         attention=max((it.attention for it in first if it.attention is not None), default=None),
         has_monitors=has_monitors,
-        waits_for=observed.waits_for or (_HELD_BY_MONITORS if has_monitors and desired.size.cells > 1 else ""),
+        waits_for=observed.waits_for or (HELD_BY_MONITORS if has_monitors and desired.size.cells > 1 else ""),
     )
 
 

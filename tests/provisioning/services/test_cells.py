@@ -165,6 +165,42 @@ def test_a_copy_keeps_each_partition_in_its_cell(alice, create):
     assert (tested.size, tested.message_partitions) == (desired_of(cluster).size, 1)
 
 
+@pytest.mark.parametrize("use", ["test", "copy", "restore"])
+def test_a_backup_with_monitors_is_restored_although_they_hold_up_the_other_cell(alice, region, create, use):
+    cluster = create("small")
+    backup = create_backup(alice, cluster)
+    resize(alice, cluster, "2x1")
+    region.has_monitors, region.open_partitions = True, 1
+
+    if use == "test":
+        operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
+    elif use == "copy":
+        request = cluster_request(size="2x1", name="copy", from_backup=backup.pk)
+        operation = services.create_cluster(actor=alice.actor, request=request)
+    else:
+        operation = services.restore_backup(**target(alice, cluster), backup_id=backup.pk)
+    reconcile_until_idle(operation.cluster)
+
+    assert selectors.operation(alice.actor, operation.pk).state == "succeeded"
+    if use != "test":
+        assert "Delete the monitors" in selectors.cluster(alice.actor, operation.cluster.pk).cells_warning
+        assert create_backup(alice, operation.cluster).pk != backup.pk
+        region.has_monitors, region.open_partitions = False, 2
+        reconcile_now(operation.cluster)
+        assert not selectors.cluster(alice.actor, operation.cluster.pk).cells_warning
+
+
+def test_a_resize_does_not_succeed_while_a_late_monitor_holds_up_its_cell(alice, region, create):
+    cluster = create("small")
+    services.resize_cluster(**target(alice, cluster), size="2x1")
+    reconcile_now(cluster)
+    region.has_monitors, region.open_partitions = True, 1
+
+    reconcile_until_idle(cluster)
+
+    assert latest_operation(cluster, alice).state == "running"
+
+
 def test_usage_is_the_sum_of_all_cells_or_is_not_read(alice, region, create):
     cluster = create("2x3")
     hour, usage = hour_of(database_now()), region.clusters[cluster.pk].node_usage
