@@ -5,11 +5,11 @@ The planner is level-triggered. It never sees the triggering event, so a lost or
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import assert_never
 
+from provisioning.domain import restarts
 from provisioning.domain.cells import cell_of, count_cells
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import StepKind
@@ -221,6 +221,10 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
         return RepairDrift()
     if observed.data is not TaskState.DONE:
         return _plan_restore(observed)
+    # A person's decision about lost data goes first. It is carried out within moments.
+    is_ready = observed.release is ReleaseState.READY and desired.loss_accepted_at is None
+    if is_ready and (node := restarts.next_in_intact_cell(desired, observed)):
+        return StopEngine((node.node_id,), StepKind.ROLLING_RESTART)
     # If a node has other data than desired, a restore is in progress. That restore replaces the surviving data too.
     if observed.data_loss is not None and all(node.has_desired_data for node in observed.nodes):
         return _plan_after_loss(desired, observed, observed.data_loss)
@@ -230,7 +234,7 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
 def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: DataLoss) -> Action:
     """After most nodes have lost their data, wait for a person's decision and then carry it out.
 
-    No further node is stopped meanwhile, because a node's memory may hold records that no disk has.
+    No further node of that cell is stopped meanwhile, because a node's memory may hold records that no disk has.
     """
     nodes = _observed_nodes(desired.node_ids, observed)
     is_accepted = loss.is_accepted(desired.decision_about(loss))
@@ -252,9 +256,9 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
 
 
 def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    nodes = _list_due_nodes(desired, observed)
+    nodes = restarts.list_due_nodes(desired, observed)
     running = [node for node in nodes if node.running]
-    outdated = [node for node in running if node.digest != desired.digest or not node.has_desired_data]
+    outdated = restarts.list_outdated(desired, nodes)
     absent = tuple(node.node_id for node in nodes if not node.running)
     stopping = [node for node in running if node.stopping]
     if not outdated and not absent and not stopping:
@@ -264,7 +268,7 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
     # Outdated nodes keep serving until their replacements are ready to start.
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
-    if _needs_full_restart(desired, observed):
+    if restarts.needs_full_restart(desired, observed):
         return _stop_all(observed)
     step = _choose_start_step(desired, nodes)
     if stopping:
@@ -273,25 +277,10 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
         return _stop_nodes(stopping, step)
     if absent:
         return StartEngine(_next_to_start(absent, observed), step)
-    next_node = _next_to_replace(desired, observed, outdated)
+    next_node = restarts.next_to_replace(desired, observed)
     if next_node is None:
         return Wait(step)
     return StopEngine((next_node.node_id,), step)
-
-
-def _list_due_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
-    """Return the nodes that should run now.
-
-    A new cell starts once the running cells have restarted and know of it. Before that, it would get its share of the
-    clients without being able to pass their calls on.
-    """
-    nodes = _observed_nodes(desired.node_ids, observed)
-    earlier = [node for node in nodes if not desired.is_in_new_cell(node.node_id)]
-    if not observed.running or all(
-        node.digest == desired.digest and (node.healthy or node.has_caught_up) for node in earlier
-    ):
-        return nodes
-    return [node for node in nodes if node in earlier or node in observed.nodes]
 
 
 def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
@@ -343,43 +332,6 @@ def _next_to_start(absent: NodeIds, observed: ObservedCluster) -> NodeIds:
     if exited and observed.running:
         return exited
     return absent
-
-
-def _next_to_replace(
-    desired: DesiredCluster, observed: ObservedCluster, outdated: list[ObservedNode]
-) -> ObservedNode | None:
-    """Return the next node of a rolling restart, or None to wait.
-
-    Nodes restart from the highest id down, and only while all are healthy, so the others keep every partition
-    available. A cell's only unhealthy node goes first: it is not serving anyway, and the change may fix it. That needs
-    the others to serve every partition. Otherwise the node may hold records that the log has lost.
-    """
-    if not observed.available:
-        return None
-    # A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
-    # short together, and a size with more partitions never has less memory or disk.
-    is_growing = 0 < observed.open_partitions < desired.size.partitions
-    nodes = _list_due_nodes(desired, observed)
-    unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
-    if not unhealthy:
-        return outdated[-1]
-    counts = Counter(cell_of(desired.size, node.node_id) for node in unhealthy)
-    alone = (node for node in unhealthy if counts[cell_of(desired.size, node.node_id)] == 1)
-    return next((node for node in alone if node in outdated), None)
-
-
-def _needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Return whether all nodes must stop before any restarts: they have no replicas, or cannot run side by side."""
-    # Nodes that are still to be retired count too, because they take part in the cluster while they run.
-    running = [node for node in observed.nodes if node.running]
-    if any(not node.has_desired_data for node in running):
-        return True
-    outdated = [node for node in running if node.digest != desired.digest]
-    if not outdated:
-        return False
-    other_releases = {node.release for node in outdated} - {desired.release.version}
-    is_single = desired.size.replication_factor == 1 or any(node.is_single for node in outdated)
-    return is_single or not other_releases <= set(desired.release.rolls_from)
 
 
 def _choose_start_step(desired: DesiredCluster, nodes: list[ObservedNode]) -> StepKind:

@@ -159,7 +159,7 @@ class KubernetesBackend:
         self.check_move(desired)
         _ = self._authority  # a start fails if it cannot be read
         workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
-        require_safe_restart(desired, workload)
+        require_safe_restart(desired, workload, node_ids)
         grows = workload.grows_to(desired)
         placed = {node_id: pod for node_id, pod in workload.pods.items() if (pod.machine if grows else pod.is_ready)}
         pod = next((pod for node_id, pod in placed.items() if node_id in node_ids), Pod({}))

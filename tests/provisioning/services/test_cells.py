@@ -201,6 +201,21 @@ def test_a_resize_does_not_succeed_while_a_late_monitor_holds_up_its_cell(alice,
     assert latest_operation(cluster, alice).state == "running"
 
 
+def test_a_revocation_restarts_the_intact_cell_while_another_is_down(alice, region, create):
+    cluster = create("2x3")
+    nodes = region.clusters[cluster.pk].nodes
+    for node_id in (4, 5):
+        nodes[node_id].is_hung = True
+    services.revoke_access(**target(alice, cluster))
+
+    for _ in range(8):
+        reconcile_now(cluster)
+        assert sum(nodes[node_id].healthy for node_id in range(3)) >= 2
+
+    assert [node.digest == desired_of(cluster).digest for node in nodes.values()] == 3 * [True] + 3 * [False]
+    assert latest_operation(cluster, alice).state == "running"
+
+
 def test_usage_is_the_sum_of_all_cells_or_is_not_read(alice, region, create):
     cluster = create("2x3")
     hour, usage = hour_of(database_now()), region.clusters[cluster.pk].node_usage

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterable
 
 from common.errors import Temporary
 from provisioning.backends.kubernetes.objects.kinds import meta
 from provisioning.backends.kubernetes.objects.names import cell_in
 from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster
@@ -37,12 +39,12 @@ def require_safe_start(desired: DesiredCluster, workload: Workload) -> None:
         )
 
 
-def require_safe_restart(desired: DesiredCluster, workload: Workload) -> None:
-    """Raise `Temporary` if most of a cell's volume claims were deleted. Such a claim lasts only as long as its pod."""
+def require_safe_restart(desired: DesiredCluster, workload: Workload, node_ids: Iterable[int]) -> None:
+    """Raise `Temporary` if most claims in a node's cell were deleted. Such a claim lasts only as long as its pod."""
     copies = workload.template.copies
     claims = (claim for node_id, claim in workload.node_claims.items() if node_id < workload.template.cells * copies)
     deleted = Counter(cell_in(claim) for claim in claims if meta(claim).get("deletionTimestamp"))
-    if desired.requires_data and any(count > copies // 2 for count in deleted.values()):
+    if desired.requires_data and any(deleted[cell_of(desired.size, node_id)] > copies // 2 for node_id in node_ids):
         raise Temporary(
             with_note(
                 "The engine is not restarted, because its region would then delete its data. An operator must act.",

@@ -37,6 +37,14 @@ def test_no_pod_starts_beside_a_pod_on_other_data():
 def test_only_a_restore_restarts_the_pods_that_keep_most_deleted_claims():
     deleted = with_claims(0, 1, deletionTimestamp=objects.stamp(1))
     with pytest.raises(Temporary, match="not restarted"):
-        require_safe_restart(DESIRED, deleted)
-    require_safe_restart(replace(DESIRED, requires_data=False), deleted)
-    require_safe_restart(DESIRED, with_claims(0, deletionTimestamp=objects.stamp(1)))
+        require_safe_restart(DESIRED, deleted, [2])
+    require_safe_restart(replace(DESIRED, requires_data=False), deleted, [2])
+    require_safe_restart(DESIRED, with_claims(0, deletionTimestamp=objects.stamp(1)), [2])
+
+
+def test_deleted_claims_keep_only_their_own_cell_from_restarting():
+    two_cells = replace(DESIRED, size=replace(REPLICATED, cells=2, nodes=6, partitions=6))
+    deleted = with_claims(0, 1, deletionTimestamp=objects.stamp(1))
+    require_safe_restart(two_cells, deleted, [5])
+    with pytest.raises(Temporary, match="not restarted"):
+        require_safe_restart(two_cells, deleted, range(6))

@@ -1,0 +1,92 @@
+"""Which nodes run, and in which order they restart for a change. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from provisioning.domain.cells import cell_of
+from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, ObservedCluster, ObservedNode
+
+
+def list_due_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
+    """Return the nodes that should run now.
+
+    A new cell starts once the running cells have restarted and know of it. Before that, it would get its share of the
+    clients without being able to pass their calls on.
+    """
+    nodes = [observed.node(node_id) for node_id in desired.node_ids]
+    earlier = [node for node in nodes if not desired.is_in_new_cell(node.node_id)]
+    if not observed.running or all(
+        node.digest == desired.digest and (node.healthy or node.has_caught_up) for node in earlier
+    ):
+        return nodes
+    return [node for node in nodes if node in earlier or node in observed.nodes]
+
+
+def list_outdated(desired: DesiredCluster, nodes: list[ObservedNode]) -> list[ObservedNode]:
+    """Return those of these nodes that run with other settings or other data than desired."""
+    return [node for node in nodes if node.running and (node.digest != desired.digest or not node.has_desired_data)]
+
+
+def needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bool:
+    """Return whether all nodes must stop before any restarts: they have no replicas, or cannot run side by side."""
+    # Nodes that are still to be retired count too, because they take part in the cluster while they run.
+    running = [node for node in observed.nodes if node.running]
+    if any(not node.has_desired_data for node in running):
+        return True
+    outdated = [node for node in running if node.digest != desired.digest]
+    if not outdated:
+        return False
+    other_releases = {node.release for node in outdated} - {desired.release.version}
+    is_single = desired.size.replication_factor == 1 or any(node.is_single for node in outdated)
+    return is_single or not other_releases <= set(desired.release.rolls_from)
+
+
+def next_to_replace(desired: DesiredCluster, observed: ObservedCluster) -> ObservedNode | None:
+    """Return the next node of a rolling restart in a cluster that serves, or None to wait."""
+    return _choose(desired, observed, list_due_nodes(desired, observed)) if observed.available else None
+
+
+def next_in_intact_cell(desired: DesiredCluster, observed: ObservedCluster) -> ObservedNode | None:
+    """Return a node that may be replaced whatever the other cells wait for, or None.
+
+    Each cell has its own majority, so a rollback, a revocation or a repair need not wait for another cell. A change on
+    trial does wait, because it may be what has broken that cell.
+    """
+    if desired.size.cells == 1 or desired.is_on_trial or needs_full_restart(desired, observed):
+        return None
+    nodes = list_due_nodes(desired, observed)
+    if any(_is_about_to_restart(desired, observed, node) for node in nodes):
+        return None
+    cells = sorted(observed.serving_cells)
+    by_cell = ([node for node in nodes if cell_of(desired.size, node.node_id) == cell] for cell in cells)
+    chosen = [node for members in by_cell if (node := _choose(desired, observed, members)) and not node.stopping]
+    if not chosen:
+        return None
+    return next((node for node in chosen if not node.healthy), chosen[-1])
+
+
+def _is_about_to_restart(desired: DesiredCluster, observed: ObservedCluster, node: ObservedNode) -> bool:
+    """Return whether a node's stop or start is likely to end soon. One in a cell that is down may never succeed."""
+    if node.stopping:
+        return node.stopping_seconds < STOP_GRACE_SECONDS
+    return not node.running and cell_of(desired.size, node.node_id) in observed.serving_cells
+
+
+def _choose(desired: DesiredCluster, observed: ObservedCluster, nodes: list[ObservedNode]) -> ObservedNode | None:
+    """Return the one of these nodes that restarts next. Their cells must be serving.
+
+    Nodes restart from the highest id down, and only while all are healthy, so the others keep every partition
+    available. A cell's only unhealthy node goes first: it is not serving anyway, and the change may fix it. That needs
+    the others to serve every partition. Otherwise the node may hold records that the log has lost.
+    """
+    outdated = list_outdated(desired, nodes)
+    # A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
+    # short together, and a size with more partitions never has less memory or disk.
+    is_growing = 0 < observed.open_partitions < desired.size.partitions
+    unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
+    if not unhealthy:
+        return outdated[-1] if outdated else None
+    counts = Counter(cell_of(desired.size, node.node_id) for node in unhealthy)
+    alone = (node for node in unhealthy if counts[cell_of(desired.size, node.node_id)] == 1)
+    return next((node for node in alone if node in outdated), None)
