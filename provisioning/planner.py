@@ -246,7 +246,7 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
     if is_accepted and loss.lacks_folders:
         return StartEngine(tuple(node.node_id for node in nodes), StepKind.CONTINUE)
     if absent := tuple(node.node_id for node in nodes if not node.running):
-        return StartEngine(_next_to_start(absent, observed))
+        return StartEngine(_next_to_start(absent, desired, observed))
     if not is_accepted:
         return Wait(StepKind.AWAIT_HEALTHY)
     # A node that does not respond may be the one that was last told to continue, and may still be preparing its data.
@@ -276,7 +276,7 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
             step = StepKind.STOP_ENGINE
         return _stop_nodes(stopping, step)
     if absent:
-        return StartEngine(_next_to_start(absent, observed), step)
+        return StartEngine(_next_to_start(absent, desired, observed), step)
     next_node = restarts.next_to_replace(desired, observed)
     if next_node is None:
         return Wait(step)
@@ -322,12 +322,13 @@ def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[
     return [observed.node(node_id) for node_id in node_ids]
 
 
-def _next_to_start(absent: NodeIds, observed: ObservedCluster) -> NodeIds:
+def _next_to_start(absent: NodeIds, desired: DesiredCluster, observed: ObservedCluster) -> NodeIds:
     """Return the nodes to start now.
 
     A region starts all of them or none. In a running cluster, nodes that have exited therefore go before new ones, for
-    which there may be no capacity.
+    which there may be no capacity. A cell that has to wait for its next start does not hold up the others.
     """
+    absent = tuple(it for it in absent if cell_of(desired.size, it) not in desired.delayed_cells) or absent
     exited = tuple(node.node_id for node in observed.nodes if node.node_id in absent)
     if exited and observed.running:
         return exited

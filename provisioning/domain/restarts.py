@@ -70,7 +70,7 @@ def _is_about_to_restart(desired: DesiredCluster, observed: ObservedCluster, nod
     """Return whether a node's stop or start is likely to end soon. One in a cell that is down may never succeed."""
     if node.stopping:
         return node.stopping_seconds < STOP_GRACE_SECONDS
-    return not node.running and cell_of(desired.size, node.node_id) in observed.serving_cells
+    return not node.running and cell_of(desired.size, node.node_id) in observed.serving_cells - desired.delayed_cells
 
 
 def _choose(desired: DesiredCluster, observed: ObservedCluster, nodes: list[ObservedNode]) -> ObservedNode | None:

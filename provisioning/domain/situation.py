@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from enum import Enum, auto
 
@@ -18,6 +18,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
+from provisioning.domain.start_backoff import StartBackoff
 
 
 def is_observe_only(release: str, former_state: FormerState) -> bool:
@@ -188,8 +189,8 @@ class Attempts:
     Attributes:
         tried_steps: the steps that the open operation has started at least once.
         failures: the reconciliations in a row that ended with an error.
-        starts: the starts since the engine was last steady.
-        start_after: the end of the backoff after the last start.
+        starts: the most starts of any cell since it was last steady.
+        backoff: when each cell may start again.
         rollout_deadline: when the rollout must be healthy; None until its engine has started.
         failing_since: since when a known fault has kept the clients of the rollout or resize waiting, or None.
     """
@@ -198,11 +199,6 @@ class Attempts:
     tried_steps: frozenset[StepKind] = frozenset()
     failures: int = 0
     starts: int = 0
-    start_after: datetime | None = None
+    backoff: StartBackoff = field(default_factory=StartBackoff)
     rollout_deadline: datetime | None = None
     failing_since: datetime | None = None
-
-    @property
-    def is_in_backoff(self) -> bool:
-        """Whether the next start has to wait."""
-        return self.start_after is not None and self.start_after > self.now

@@ -164,6 +164,7 @@ class DesiredCluster:
         loss_accepted_at: when an operator decided to continue without lost data, until that is carried out.
         loss_accepted_cell: the cell that this decision was about.
         new_cells: how many of the last cells a resize is still adding. A change restarts nothing.
+        delayed_cells: the cells that were started too recently to start again now.
         is_on_trial: the release, data or size is rolled back if the engine fails with it.
         is_resizing: a resize is open, which is complete only when all partitions take instances.
     """
@@ -190,6 +191,7 @@ class DesiredCluster:
     loss_accepted_at: datetime | None = None
     loss_accepted_cell: int = FIRST_CELL
     new_cells: int = 0
+    delayed_cells: frozenset[int] = frozenset()
     is_on_trial: bool = False
     is_resizing: bool = False
 

@@ -298,6 +298,7 @@ class Cluster(OwnedByOrganization):
     failures = models.PositiveIntegerField(default=0, verbose_name="failures in a row")
     start_attempts = models.PositiveIntegerField(default=0)
     start_after = models.DateTimeField(null=True, blank=True, verbose_name="next start not before")
+    cell_starts = models.JSONField(default=dict, db_default={}, editable=False)  # see `domain.start_backoff`
     # Why reconciliation is paused until an operator has reviewed the cluster; "" if it is not paused.
     pause_reason = models.CharField(
         max_length=16, choices=choices_of(PauseReason), default="", db_default="", blank=True, db_column="hold"

@@ -12,6 +12,7 @@ from provisioning.domain.enums import MOVE_KINDS, RELEASE_CHANGES, OperationKind
 from provisioning.domain.placement import format_minute
 from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
+from provisioning.domain.start_backoff import CellStarts
 from provisioning.errors import (
     BackupFailed,
     DataDamaged,
@@ -129,6 +130,13 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     others_serve = known.observed.available or (known.desired.size.cells > 1 and known.desired.requires_data)
     is_upkeep = isinstance(action, RepairDrift) or action.step is StepKind.UNFREEZE or (is_restart and others_serve)
     return is_upkeep and _maintenance_or_pause(known.situation) is None and _harm_to_cells(action, known) is None
+
+
+def find_backoff(action: Action, known: Reconciliation) -> CellStarts | None:
+    """Return the recent starts for which an action has to wait, or None. A start waits only for its own cells."""
+    size = known.desired.size
+    node_ids = action.node_ids if isinstance(action, StartEngine) else known.desired.node_ids
+    return known.attempts.backoff.find_wait((cell_of(size, node_id) for node_id in node_ids), known.attempts.now)
 
 
 def may_skip_repair(error: ControlPlaneError, known: Reconciliation, *, is_leaving: bool) -> bool:
@@ -275,11 +283,12 @@ def _start_refusal(action: StartEngine, known: Reconciliation) -> ControlPlaneEr
     reason = observed.last_exit or _EARLY_EXIT
     if attempts.rollout_deadline is not None and attempts.starts >= MAX_ROLLOUT_STARTS:
         return _rollout_error(known, reason)
-    if attempts.start_after is None or not attempts.is_in_backoff:
+    starts = find_backoff(action, known)
+    if starts is None:
         return None
-    seconds = (attempts.start_after - attempts.now).total_seconds()
-    message = f"{reason} Start attempt {attempts.starts + 1} follows in {seconds:.0f} s."
-    return EngineCrashLoop(message, retry_after_seconds=seconds, attempts=attempts.starts)
+    seconds = (starts.next_at - attempts.now).total_seconds()
+    message = f"{reason} Start attempt {starts.count + 1} follows in {seconds:.0f} s."
+    return EngineCrashLoop(message, retry_after_seconds=seconds, attempts=starts.count)
 
 
 def _damage_error(known: Reconciliation) -> Permanent:

@@ -36,7 +36,7 @@ from provisioning.planner import (
     StopEngine,
     Wait,
 )
-from provisioning.policy.actions import may_skip_repair
+from provisioning.policy.actions import find_backoff, may_skip_repair
 from provisioning.reconciler import delays, engine_access, metering, moving, observing, results
 from provisioning.services import ReconcileResult, retained_volumes
 from provisioning.services.stores.store_imports import provide_backup
@@ -65,6 +65,7 @@ def _reconcile(row: Cluster, span: Span) -> bool:
     reconcile_id = uuid.uuid4().hex
     started = time.monotonic()
     result = _decide(inputs, reconcile_id)
+    result = replace(result, due_in_seconds=delays.limit_for_other_cells(result, inputs))
     step_name = "observed"
     if result.action:
         step_name = str(result.action.step)
@@ -230,10 +231,11 @@ def _maintain_stalled(
     inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, action: Action, stall: Condition
 ) -> ReconcileResult:
     """Keep a stalled cluster waiting for a user, and execute only the actions that maintain it."""
-    is_allowed = policy.may_run_while_stalled(action, inputs.with_observed(observed))
+    known = inputs.with_observed(observed)
+    is_allowed = policy.may_run_while_stalled(action, known)
     executed = False
     try:
-        if is_allowed and not inputs.attempts.is_in_backoff:
+        if is_allowed and find_backoff(action, known) is None:
             executed = _act(action, backend, inputs, observed) is not ActionResult.NONE
     except Fenced:
         raise

@@ -18,6 +18,7 @@ from provisioning.planner import (
     TakeBackup,
     Wait,
 )
+from provisioning.services import ReconcileResult
 
 # Delays after starting an action, and while waiting for one. A watch enqueues the cluster sooner if it sees a change.
 AFTER_ACTION_SECONDS = 0.3
@@ -69,6 +70,14 @@ def after_failure(action: Action | None, observed: ObservedCluster | None) -> fl
     if observed is not None and observed.running:
         return RESYNC_SECONDS
     return None
+
+
+def limit_for_other_cells(result: ReconcileResult, inputs: read.ReconcileInput) -> float | None:
+    """Return a result's delay, shortened so that a failure in one cell does not hide an exit in another."""
+    seconds, observed = result.due_in_seconds, result.observed
+    if seconds is None or not result.error_code or inputs.desired.size.cells == 1:
+        return seconds
+    return min(seconds, UNWATCHED_SECONDS) if observed is not None and observed.running else seconds
 
 
 def backoff_seconds(failures: int) -> float:

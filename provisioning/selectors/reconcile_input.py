@@ -26,6 +26,7 @@ from provisioning.domain.spec import (
     DesiredCluster,
     ObservedCluster,
 )
+from provisioning.domain.start_backoff import StartBackoff
 from provisioning.models import Backup, Cluster, OperationStep
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
 from provisioning.selectors.situations import open_operation_field, situation_of
@@ -115,12 +116,15 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         desired = replace(desired, is_resizing=True)
     if situation.operation is OperationKind.CONTINUE:
         desired = replace(desired, loss_accepted_at=row.loss_accepted_at, loss_accepted_cell=row.loss_accepted_cell)
+    backoff = StartBackoff.from_fields(row.start_attempts, row.start_after, row.cell_starts)
+    if delayed_cells := backoff.list_delayed(annotated.now):
+        desired = replace(desired, delayed_cells=delayed_cells)
     attempts = Attempts(
         now=annotated.now,
         tried_steps=frozenset(StepKind(kind) for kind in annotated.tried_steps),
         failures=row.failures,
         starts=row.start_attempts,
-        start_after=row.start_after,
+        backoff=backoff,
         rollout_deadline=row.rollout_deadline,
         failing_since=row.failing_since,
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import asdict, dataclass, field
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any
 from uuid import UUID
 
@@ -46,7 +46,7 @@ from provisioning.errors import (
     RestoreFailed,
 )
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups, drills
+from provisioning.services import backups, drills, start_attempts
 from provisioning.services.notifications.webhook_events import announce_health, announce_operation
 from provisioning.services.operations import open_operation
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, find_start_of_fault, rolled_back_fields
@@ -270,10 +270,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     if observed is not None and observed.attention is not None:
         fields["attention"] = observed.attention
     is_start = isinstance(result.action, planner.StartEngine) and result.executed
-    if is_start:
-        fields |= _start_backoff_fields(inputs)
-    elif _should_reset_start_attempts(inputs, result):
-        fields |= {"start_attempts": 0, "start_after": None}
+    fields |= start_attempts.fields_after(inputs, observed, result.action if result.executed else None)
     fields |= _loss_fields(result)
     fields |= _deadline_fields(inputs, result, is_start=is_start)
     if result.error_code == Fenced.code:
@@ -349,20 +346,6 @@ def _is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bo
         return serves and first.digest == desired.digest and not result.reverts_size
     has_grown = inputs.resize is not None and inputs.resize.added_memory_mib > 0
     return _is_converged(result) or (has_grown and planner.is_applied(desired, observed))
-
-
-def _should_reset_start_attempts(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
-    """Return whether the engine was stopped deliberately, or is steady after its backoff has expired."""
-    if isinstance(result.action, planner.StopEngine | planner.ContinueAfterLoss) and result.executed:
-        return True
-    after, observed = inputs.row.start_after, result.observed
-    has_passed = after is not None and after <= inputs.now
-    return has_passed and observed is not None and planner.is_steady(inputs.desired, observed)
-
-
-def _start_backoff_fields(inputs: read.ReconcileInput) -> dict[str, Any]:
-    attempts = inputs.row.start_attempts + 1
-    return {"start_attempts": attempts, "start_after": inputs.now + timedelta(seconds=min(300, 2**attempts))}
 
 
 def _runs_desired_state(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> bool:

@@ -268,6 +268,7 @@ REASONS = {
     "provisioning.Cluster.tags": "keys and values that a member gave to the cluster",
     "provisioning.Cluster.required_labels": "labels that an operator gave to a region",
     "provisioning.Cluster.data_loss": "ids of the nodes with and without data, and the time at which that data ends",
+    "provisioning.Cluster.cell_starts": "for each cell, the number of recent starts and the time of the next",
     "provisioning.Cluster.exits": "ids of processes and pods, with Flowplane's own sentence for each exit status",
     "provisioning.Cluster.suspension_reason": "written by an operator",
     "provisioning.ClusterReading.nodes": "each node's status code, log server version, and numbers on its resources",

@@ -66,3 +66,9 @@ def test_a_lost_majority_keeps_only_its_own_cell_from_restarting():
     lost, loss = "outdated-failing outdated-failing outdated-failing", DataLoss((3, 4), (5,), cell=2)
     assert plan(observe(INTACT, lost, data_loss=loss)) == (StopEngine, 2)
     assert plan(observe("current current current", lost, data_loss=loss)) is Wait
+
+
+def test_a_cell_that_waits_for_its_next_start_does_not_hold_up_the_other():
+    delayed, crashing = replace(DESIRED, delayed_cells=frozenset({2})), "current current exited"
+    assert plan(observe("current current exited", crashing), delayed) == (StartEngine, 2)
+    assert plan(observe(INTACT, crashing), delayed) == (StopEngine, 2)

@@ -18,6 +18,7 @@ from provisioning.domain.spec import (
     ReleaseState,
     TaskState,
 )
+from provisioning.domain.start_backoff import CellStarts, StartBackoff
 from provisioning.planner import PrepareRelease, RepairDrift, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
 from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, rolls_back, waiting_reason
 from tests.provisioning.policy.situations import NOW, SITUATIONS, code_of, healthy
@@ -55,8 +56,8 @@ def running(release):
         (START, "maintenance", {}, {}, "in_maintenance"),
         (START, "paused", {}, {}, "held_back"),
         (START, "healthy", {"exists": False, "nodes": ()}, {}, "data_gone"),
-        (START, "healthy", {}, {"starts": 2, "start_after": SOON}, "engine_keeps_ending"),
-        (START, "healthy", {}, {"starts": 2, "start_after": PAST}, None),
+        (START, "healthy", {}, {"backoff": StartBackoff({1: CellStarts(2, SOON)})}, "engine_keeps_ending"),
+        (START, "healthy", {}, {"backoff": StartBackoff({1: CellStarts(2, PAST)})}, None),
         (START, "healthy", {"damage": "Unreadable."}, {}, "data_damaged"),
         (START, "resizing", {"damage": "Unreadable."}, {}, None),
         (START, "resizing", {"damage": "Unreadable."}, {"tried_steps": {StepKind.START_ENGINE}}, "data_damaged"),

@@ -24,6 +24,7 @@ from tests.provisioning.helpers import (
     expect_error,
     latest_operation,
     reconcile_now,
+    reconcile_repeatedly,
     reconcile_until_idle,
     reloaded,
 )
@@ -214,6 +215,22 @@ def test_a_revocation_restarts_the_intact_cell_while_another_is_down(alice, regi
 
     assert [node.digest == desired_of(cluster).digest for node in nodes.values()] == 3 * [True] + 3 * [False]
     assert latest_operation(cluster, alice).state == "running"
+
+
+def test_a_cell_that_keeps_crashing_delays_only_its_own_starts(alice, region, create):
+    cluster = create("2x1")
+    engine = region.clusters[cluster.pk]
+    region.crashing_nodes = {1}
+    region.kill(cluster.pk, 1)
+    reconcile_now(cluster, 9)
+    reconcile_repeatedly(cluster, 9)
+    assert cluster.due_at - cluster.observed_at < timedelta(seconds=30)
+    starts = engine.starts
+
+    region.kill(cluster.pk, 0)
+    reconcile_repeatedly(cluster, 1)
+
+    assert (engine.nodes[0].running, engine.starts) == (True, starts + 1)
 
 
 def test_usage_is_the_sum_of_all_cells_or_is_not_read(alice, region, create):
