@@ -53,7 +53,7 @@ def next_in_intact_cell(desired: DesiredCluster, observed: ObservedCluster) -> O
     Each cell has its own majority, so a rollback, a revocation or a repair need not wait for another cell. A change on
     trial does wait, because it may be what has broken that cell.
     """
-    if desired.size.cells == 1 or desired.is_on_trial or needs_full_restart(desired, observed):
+    if desired.size.cells == 1 or desired.waits_for_all_cells or needs_full_restart(desired, observed):
         return None
     nodes = list_due_nodes(desired, observed)
     if any(_is_about_to_restart(desired, observed, node) for node in nodes):

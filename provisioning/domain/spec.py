@@ -165,7 +165,7 @@ class DesiredCluster:
         loss_accepted_cell: the cell that this decision was about.
         new_cells: how many of the last cells a resize is still adding. A change restarts nothing.
         delayed_cells: the cells that were started too recently to start again now.
-        is_on_trial: the release, data or size is rolled back if the engine fails with it.
+        waits_for_all_cells: no node is replaced while any cell is broken, as in a change that may be rolled back.
         is_resizing: a resize is open, which is complete only when all partitions take instances.
     """
 
@@ -192,7 +192,7 @@ class DesiredCluster:
     loss_accepted_cell: int = FIRST_CELL
     new_cells: int = 0
     delayed_cells: frozenset[int] = frozenset()
-    is_on_trial: bool = False
+    waits_for_all_cells: bool = False
     is_resizing: bool = False
 
     @property

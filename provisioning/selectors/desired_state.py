@@ -75,7 +75,7 @@ def desired_of(
         manifest=manifest_of(row),
         requires_data=row.requires_data,
         new_cells=_count_new_cells(row),
-        is_on_trial=row.is_rolling_out or row.previous_size_id is not None,
+        waits_for_all_cells=row.is_rolling_out or row.previous_size_id is not None,
         requested_restarts=row.requested_restarts,
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
         message_partitions=row.message_partitions if _has_grown(row) else 0,

@@ -128,7 +128,11 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         rollout_deadline=row.rollout_deadline,
         failing_since=row.failing_since,
     )
-    return ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id)
+    inputs = ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id)
+    if desired.size.cells > 1 and inputs.stall is not None:
+        # A stalled cluster stops no node, so such a plan would only keep its exited nodes from starting.
+        return replace(inputs, desired=replace(desired, waits_for_all_cells=True))
+    return inputs
 
 
 def _pending_backup(field: str) -> Subquery:

@@ -9,6 +9,7 @@ from django.db.models import F
 
 from billing.models import InstanceCount, InstanceCounter
 from billing.pricing.counts import hour_of
+from common.errors import Permanent
 from console.nodes import describe_nodes
 from provisioning import selectors, services
 from provisioning.domain.enums import StepKind
@@ -215,6 +216,20 @@ def test_a_revocation_restarts_the_intact_cell_while_another_is_down(alice, regi
 
     assert [node.digest == desired_of(cluster).digest for node in nodes.values()] == 3 * [True] + 3 * [False]
     assert latest_operation(cluster, alice).state == "running"
+
+
+def test_a_stalled_restart_does_not_keep_a_cell_down(alice, region, create):
+    cluster = create("2x3")
+    region.faults["reserve"] = [Permanent("The region refuses.")]
+    services.revoke_access(**target(alice, cluster))
+    reconcile_until_idle(cluster)
+    assert latest_operation(cluster, alice).state == "failed"
+
+    for node_id in (3, 4, 5):
+        region.kill(cluster.pk, node_id)
+    reconcile_now(cluster)
+
+    assert all(node.running for node in region.clusters[cluster.pk].nodes.values())
 
 
 def test_a_cell_that_keeps_crashing_delays_only_its_own_starts(alice, region, create):
