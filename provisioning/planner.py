@@ -269,7 +269,7 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
     if restarts.needs_full_restart(desired, observed):
-        return _stop_all(observed)
+        return _stop_nodes(restarts.list_to_stop_together(desired, observed), StepKind.STOP_ENGINE)
     step = _choose_start_step(desired, nodes)
     if stopping:
         if desired.size.replication_factor == 1:

@@ -42,6 +42,16 @@ def needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bo
     return is_single or not other_releases <= set(desired.release.rolls_from)
 
 
+def list_to_stop_together(desired: DesiredCluster, observed: ObservedCluster) -> list[ObservedNode]:
+    """Return the nodes that stop now for a full restart.
+
+    None starts again until all have stopped, so the other cells keep serving while a node is overdue.
+    """
+    running = [node for node in observed.nodes if node.running]
+    overdue = [node for node in running if node.stopping and node.stopping_seconds >= STOP_GRACE_SECONDS]
+    return overdue if overdue and desired.size.cells > 1 else running
+
+
 def next_to_replace(desired: DesiredCluster, observed: ObservedCluster) -> ObservedNode | None:
     """Return the next node of a rolling restart in a cluster that serves, or None to wait."""
     return _choose(desired, observed, list_due_nodes(desired, observed)) if observed.available else None

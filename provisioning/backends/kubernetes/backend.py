@@ -22,7 +22,11 @@ from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.kubernetes import apply, fence, reservation, system
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
-from provisioning.backends.kubernetes.checks.data_checks import require_safe_restart, require_safe_start
+from provisioning.backends.kubernetes.checks.data_checks import (
+    is_rolling_stop,
+    require_safe_restart,
+    require_safe_start,
+)
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
 from provisioning.backends.kubernetes.client.api import Api
@@ -66,7 +70,6 @@ from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredRelease,
-    Lifecycle,
     ObservedCluster,
     ObservedUsage,
 )
@@ -247,7 +250,7 @@ class KubernetesBackend:
             return
         workload = read_workload(self._api, desired.cluster_id)
         named = [pod for node_id, pod in workload.staying_pods.items() if node_id in node_ids]
-        if _is_rolling_stop(desired, workload, node_ids):
+        if is_rolling_stop(desired, workload, node_ids):
             if named:
                 self._writer.apply_all(desired, fenced, workload, starts=max(workload.starts, 1))
                 self._writer.delete_pods(fenced, named)
@@ -397,19 +400,3 @@ class KubernetesBackend:
 
     def _node(self, desired: DesiredCluster, fenced: FencedNamespace, node_id: int) -> Node:
         return Node(PodProxyClient(self._api, fenced.namespace, node_id, cell_of(desired.size, node_id)))
-
-
-def _is_rolling_stop(desired: DesiredCluster, workload: Workload, node_ids: frozenset[int]) -> bool:
-    """Return whether these nodes can be replaced while the others keep running.
-
-    The ids alone do not tell: a pod may have appeared since the planner chose to stop all that it saw.
-    """
-    staying = workload.staying_pods
-    return (
-        desired.lifecycle is Lifecycle.RUNNING
-        and not workload.is_stopped
-        and bool(workload.live_pods.keys() - node_ids)
-        and desired.size.replication_factor > 1
-        and len(staying.keys() & node_ids) <= desired.size.replication_factor // 2
-        and all(pod.has_data(desired.data) for pod in workload.live_pods.values())
-    )

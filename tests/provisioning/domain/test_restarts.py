@@ -72,3 +72,9 @@ def test_a_cell_that_waits_for_its_next_start_does_not_hold_up_the_other():
     delayed, crashing = replace(DESIRED, delayed_cells=frozenset({2})), "current current exited"
     assert plan(observe("current current exited", crashing), delayed) == (StartEngine, 2)
     assert plan(observe(INTACT, crashing), delayed) == (StopEngine, 2)
+
+
+def test_cells_that_restart_together_keep_serving_until_a_stuck_node_has_gone():
+    single_nodes = replace(DESIRED, size=replace(SIZE, cells=2, nodes=2, partitions=2))
+    assert plan(observe("outdated", "stuck"), single_nodes) == (StopEngine, 1)
+    assert plan(observe("outdated", "stopping"), single_nodes) == (StopEngine, 0, 1)

@@ -12,7 +12,7 @@ from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.spec import DesiredCluster
+from provisioning.domain.spec import DesiredCluster, Lifecycle
 from provisioning.errors import DataMissing
 
 
@@ -51,3 +51,22 @@ def require_safe_restart(desired: DesiredCluster, workload: Workload, node_ids: 
                 "Its volume claims are being deleted. Follow the runbook: “Lost data”.",
             )
         )
+
+
+def is_rolling_stop(desired: DesiredCluster, workload: Workload, node_ids: frozenset[int]) -> bool:
+    """Return whether these nodes can be replaced while the others keep running.
+
+    The ids alone do not tell: a pod may have appeared since the planner chose to stop all that it saw.
+    """
+    staying = workload.staying_pods
+    if desired.size.cells > 1 and staying and node_ids.isdisjoint(staying):
+        # Their pods are ending already. One on an unreachable machine never ends, and must not stop the other cells.
+        return desired.lifecycle is Lifecycle.RUNNING
+    return (
+        desired.lifecycle is Lifecycle.RUNNING
+        and not workload.is_stopped
+        and bool(workload.live_pods.keys() - node_ids)
+        and desired.size.replication_factor > 1
+        and len(staying.keys() & node_ids) <= desired.size.replication_factor // 2
+        and all(pod.has_data(desired.data) for pod in workload.live_pods.values())
+    )

@@ -5,10 +5,14 @@ from dataclasses import replace
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.kubernetes.checks.data_checks import require_safe_restart, require_safe_start
+from provisioning.backends.kubernetes.checks.data_checks import (
+    is_rolling_stop,
+    require_safe_restart,
+    require_safe_start,
+)
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
-from provisioning.domain.spec import DesiredData, DesiredRelease
+from provisioning.domain.spec import DesiredData, DesiredRelease, Lifecycle
 from provisioning.errors import DataMissing
 from tests.provisioning.backends import kubernetes_objects as objects
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
@@ -48,3 +52,15 @@ def test_deleted_claims_keep_only_their_own_cell_from_restarting():
     require_safe_restart(two_cells, deleted, [5])
     with pytest.raises(Temporary, match="not restarted"):
         require_safe_restart(two_cells, deleted, range(6))
+
+
+def test_a_pod_that_does_not_end_takes_no_other_cell_down():
+    cluster = replace(objects.DESIRED, size=replace(objects.DESIRED.size, cells=2, nodes=2, partitions=2))
+    stuck = objects.ready(cluster)
+    stuck["metadata"] |= {"name": "engine-cell2-1", "deletionTimestamp": objects.stamp(600)}
+    workload = Workload(objects.workload(), {0: Pod(objects.ready(cluster)), 1: Pod(stuck)})
+
+    assert is_rolling_stop(cluster, workload, frozenset({1}))
+    assert is_rolling_stop(replace(cluster, data=DesiredData(1)), workload, frozenset({1}))
+    assert not is_rolling_stop(cluster, workload, frozenset({0, 1}))
+    assert not is_rolling_stop(replace(cluster, lifecycle=Lifecycle.SUSPENDED), workload, frozenset({1}))
