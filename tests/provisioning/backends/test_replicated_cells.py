@@ -1,13 +1,13 @@
-"""Two cells of three real nodes, in both kinds of region. The tests share the cluster, and run in order."""
+"""Cells of real nodes, in both kinds of region. The tests of replicated cells share a cluster, and run in order."""
 
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
-from provisioning.domain.spec import DesiredData
+from provisioning.domain.spec import BackupRef, DesiredData
 from tests.kubernetes import eventually
-from tests.provisioning.backends.conftest import THREE_NODES
+from tests.provisioning.backends.conftest import SMALL, THREE_NODES
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, converge, with_retries
 from tests.provisioning.backends.contract_harnesses import (
     BACKENDS,
@@ -18,6 +18,7 @@ from tests.provisioning.backends.contract_harnesses import (
     reconcile_fully,
     suspend,
 )
+from tests.provisioning.backends.kubernetes_harness import NEXT
 from tests.provisioning.backends.ledger import Ledger, retried
 
 pytestmark = [pytest.mark.engine, pytest.mark.faults, pytest.mark.timeout(1800)]
@@ -59,17 +60,39 @@ def cluster(harness, ledger):
 
 def count_started(harness, cluster):
     """Return each cell's number of started instances."""
-    read = harness.backend.read_usage
-    return [sum(with_retries(read, cluster.cluster_id, *node).started.values()) for node in ((0, 1), (3, 2))]
+    read, nodes = harness.backend.read_usage, ((0, 1), (cluster.size.replication_factor, 2))
+    return [sum(with_retries(read, cluster.cluster_id, *node).started.values()) for node in nodes]
 
 
-def test_both_cells_take_instances_at_one_address(harness, cluster, ledger):
+def fill_both_cells(harness, cluster, ledger):
     def fill():
         with client(harness, cluster) as engine:
             ledger.create(engine, 2)
         return all(count_started(harness, cluster))
 
     assert eventually(fill, seconds=TIMEOUT_SECONDS)
+
+
+def test_a_single_node_gets_a_second_cell_and_both_are_upgraded(harness):
+    ledger = Ledger()
+    with new_cluster(harness, size=SMALL) as first:
+        reconcile_fully(harness, first)
+        with client(harness, first) as engine:
+            retried(engine.deploy)
+        size = replace(SMALL, cells=2, nodes=2, partitions=2)
+        growing = replace(first, size=size, requires_data=True, message_partitions=1, new_cells=1)
+        assert reconcile_fully(harness, growing).open_partitions == 2
+        fill_both_cells(harness, growing, ledger)
+        upgraded = replace(growing, new_cells=0, release=NEXT)
+
+        assert [node.release for node in reconcile_fully(harness, upgraded).nodes] == 2 * [NEXT.version]
+
+        with client(harness, upgraded) as engine:
+            ledger.check(engine)
+
+
+def test_both_cells_take_instances_at_one_address(harness, cluster, ledger):
+    fill_both_cells(harness, cluster, ledger)
     with client(harness, cluster) as engine:
         ledger.check(engine)
 
@@ -102,3 +125,14 @@ def test_a_backup_restores_both_cells(harness, cluster, ledger):
     assert count_started(harness, restored) == counts
     with client(harness, restored) as engine:
         earlier.check(engine)
+    ledger.acknowledged = earlier.acknowledged
+
+
+def test_the_restored_cells_restart_side_by_side_under_load(harness, cluster, ledger):
+    restored = replace(cluster, data=DesiredData(1, BackupRef(cluster.cluster_id, 1)))
+    restarted = replace(restored, requested_restarts=1)
+
+    with client(harness, restored) as engine, ledger.under_load(engine):
+        observed = reconcile_fully(harness, restarted)
+
+    assert [node.digest for node in observed.nodes] == 6 * [restarted.digest]
