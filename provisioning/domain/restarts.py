@@ -60,8 +60,8 @@ def next_to_replace(desired: DesiredCluster, observed: ObservedCluster) -> Obser
 def next_in_intact_cell(desired: DesiredCluster, observed: ObservedCluster) -> ObservedNode | None:
     """Return a node that may be replaced whatever the other cells wait for, or None.
 
-    Each cell has its own majority, so a rollback, a revocation or a repair need not wait for another cell. A change on
-    trial does wait, because it may be what has broken that cell.
+    Each cell has its own majority, so a rollback, a revocation or a repair need not wait for another cell. A change
+    that can be rolled back does wait, because it may be what has broken that cell.
     """
     if desired.size.cells == 1 or desired.waits_for_all_cells or needs_full_restart(desired, observed):
         return None

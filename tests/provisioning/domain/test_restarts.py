@@ -58,7 +58,7 @@ def test_a_cell_restarts_one_node_at_a_time_whatever_the_other_waits_for(first, 
 
 
 @pytest.mark.parametrize("second", ["outdated outdated failing", "outdated failing failing"])
-def test_a_change_on_trial_does_not_spread_from_a_failing_cell(second):
+def test_a_rollout_does_not_spread_from_a_failing_cell(second):
     assert plan(observe(INTACT, second), replace(DESIRED, waits_for_all_cells=True)) is Wait
 
 
