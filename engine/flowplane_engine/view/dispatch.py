@@ -85,6 +85,7 @@ async def respond_later(view: View, call: ClientRequest) -> Response:
     try:
         if _needs_all_cells(view, call):
             return await _respond_for_all_cells(view, call)
+        await view.handover.fetch_shares_for(call)
         return _describe_result(view, call, await _finish(view, _begin(view, call)))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)

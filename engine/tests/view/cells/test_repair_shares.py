@@ -5,6 +5,7 @@ import json
 
 import pytest
 from flowplane_engine.protocol.messages import Response
+from flowplane_engine.view.actions.repairs import runner
 from flowplane_engine.view.actions.repairs.handover import HANDOVER_PATH
 from tests.view.cells.orders import compare, play_orders, read
 
@@ -19,8 +20,7 @@ def orders(tmp_path):
     return play_orders(tmp_path)
 
 
-def begin_without(orders, monkeypatch, cell, *, arrives=False):
-    """Start a batch operation whose handover to a cell gets no answer, and return its key."""
+def lose_handovers(orders, monkeypatch, cell, *, arrives=False):
     send = orders.several.send
 
     async def lose(call, at=1):
@@ -30,8 +30,13 @@ def begin_without(orders, monkeypatch, cell, *, arrives=False):
             await send(call, at)
         return Response(503)
 
+    monkeypatch.setattr(orders.several, "send", lose)
+
+
+def begin_without(orders, monkeypatch, cell, *, arrives=False):
+    """Start a batch operation whose handover to a cell gets no answer, and return its key."""
     with monkeypatch.context() as patch:
-        patch.setattr(orders.several, "send", lose)
+        lose_handovers(orders, patch, cell, arrives=arrives)
         return compare(orders, CANCEL, filter=ACTIVE)["batchOperationKey"]
 
 
@@ -123,6 +128,61 @@ def test_an_unconfirmed_share_counts_as_pending_and_arrives_once(orders, monkeyp
     compare(orders, BATCH, key)
     hand_over(orders, key)
     compare(orders, ITEMS)
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_a_late_handover_does_not_undo_a_later_change(orders, monkeypatch, is_resumed):
+    send, sent = orders.several.send, []
+
+    async def record(call, at=1):
+        if (call.cell, call.rest_route) == (2, f"POST {HANDOVER_PATH}"):
+            sent.append(call)
+        return await send(call, at)
+
+    monkeypatch.setattr(orders.several, "send", record)
+    key = read(orders.several, CANCEL, filter=ACTIVE)["batchOperationKey"]
+    for change in ("suspension", "resumption")[: 1 + is_resumed]:
+        read(orders.several, f"POST /batch-operations/{{name}}/{change}", key)
+
+    assert asyncio.run(send(sent[-2])).status == 200
+
+    states = orders.several.views[2].database.execute("SELECT DISTINCT state FROM repair_items").fetchall()
+    assert states == [("pending" if is_resumed else "suspended",)]
+
+
+@pytest.mark.parametrize(
+    "look",
+    [
+        lambda orders, key: orders.compare(f"repairs/{key}/instances"),
+        lambda orders, key: compare(orders, ITEMS),
+        lambda orders, key: compare(orders, ITEMS, filter={"processInstanceKey": str(orders.orders[-3])}),
+        lambda orders, key: compare(orders, "POST /process-instances/search", filter={"batchOperationKey": key}),
+        lambda orders, key: compare(
+            orders, BATCH, compare(orders, CANCEL, filter={"batchOperationId": key})["batchOperationKey"]
+        ),
+    ],
+    ids=["outcomes", "items", "items of one instance", "instances", "another batch operation"],
+)
+def test_the_items_include_a_share_whose_handover_has_failed(orders, monkeypatch, look):
+    look(orders, begin_without(orders, monkeypatch, 2))
+
+
+def test_no_list_leaves_out_a_share_that_cannot_be_handed_over(orders, monkeypatch):
+    key = begin_without(orders, monkeypatch, 2)
+    lose_handovers(orders, monkeypatch, 2)
+    assert orders.several.call(ITEMS).status == 503
+    assert orders.several.ask(f"repairs/{key}/instances")["view"]["missing_cells"] == [2]
+
+
+def test_the_limit_of_items_is_that_of_all_cells(orders, monkeypatch):
+    """Otherwise a full cell would refuse its share, or forget its items of an operation that is still listed."""
+    key = compare(orders, CANCEL, filter=ACTIVE)["batchOperationKey"]
+    monkeypatch.setattr(runner, "MAX_ITEMS", 2 * compare(orders, BATCH, key)["operationsTotalCount"] - 1)
+    assert orders.one.call(CANCEL, filter=ACTIVE).status == orders.several.call(CANCEL, filter=ACTIVE).status == 409
+    compare(orders, "POST /batch-operations/{name}/cancellation", key)
+    orders.wait(1)
+    later = compare(orders, CANCEL, filter=ACTIVE)["batchOperationKey"]
+    assert {it["batchOperationKey"] for it in compare(orders, ITEMS)["items"]} == {later}
 
 
 def test_a_stop_is_not_confirmed_before_every_cell_has_it(orders):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from flowplane_engine.view.actions.repairs.shares import STOPPED, UNFINISHED, count_items, has_items
+from flowplane_engine.view.actions.repairs.shares import ITEM_COUNT, STOPPED, UNFINISHED, count_items, has_items
 from flowplane_engine.view.queries.searches.operators import KEY, TIME
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, choice, column, json_value, word
 
@@ -30,7 +30,6 @@ _CHANGED_AT: Final = """(SELECT max(changed_at) FROM (SELECT changed_at FROM rep
     UNION ALL SELECT changed_at FROM repair_shares WHERE repair = r.id))"""
 _END: Final = f"""CASE {_STATE} WHEN 'COMPLETED' THEN coalesce({_CHANGED_AT}, r.created_at)
     WHEN 'CANCELED' THEN r.stopped_at END"""
-_TOTAL: Final = " + ".join(map(count_items, ("unfinished", "succeeded", "failed", "skipped")))
 _COMPLETED: Final = f"{count_items('succeeded')} + {count_items('skipped')} - {count_items('stopped')}"
 _WAS_STOPPED: Final = f"message IS '{STOPPED}'"
 
@@ -51,7 +50,7 @@ BATCHES: Final = Searchable(
         "endDate": column(_END, TIME),
         "actorType": column("NULL"),
         "actorId": column("nullif(r.requested_by, '')"),
-        "operationsTotalCount": ResultMember(_TOTAL, int),
+        "operationsTotalCount": ResultMember(ITEM_COUNT, int),
         "operationsFailedCount": ResultMember(count_items("failed"), int),
         "operationsCompletedCount": ResultMember(_COMPLETED, int),
         "errors": json_value("'[]'"),

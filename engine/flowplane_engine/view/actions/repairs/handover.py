@@ -1,18 +1,22 @@
 """Gives other cells their shares of repairs, and the notes of what people have done to their instances.
 
 Both wait in replicated tables. Each message states what should be, so it is simply repeated until its cell answers.
+A message whose sender has given up may still arrive after the next one, so each share has a revision.
 """
 
 from __future__ import annotations
 
 import asyncio
+import re
 from collections import defaultdict
 from contextlib import suppress
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.view.actions.repairs.shares import COUNTED_ITEMS, RepairOrigin, RepairShare, count_items
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.queries.interventions import ForeignIntervention, adopt_foreign, delete_foreign, list_foreign
@@ -21,11 +25,16 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable, Iterable
 
+    from flowplane_engine.protocol.messages import ClientRequest
     from flowplane_engine.view.actions.repairs.runner import RepairRunner
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.cells import CellViews
 
 HANDOVER_PATH: Final = "/handovers"
+MISSING_SHARES_PATH: Final = "/missing-shares"
+_ITEM_PATH: Final = re.compile("repairs/[^/]+/instances")
+_ITEM_ROUTE: Final = "POST /batch-operation-items/search"
+_ITEM_FILTER: Final = re.compile(rb'"batchOperation(Key|Id)"')
 _BUSY_SECONDS: Final = 0.3
 _RETRY_SECONDS: Final = 2.0
 _IDLE_SECONDS: Final = 10.0
@@ -35,9 +44,14 @@ _WAIT_SECONDS: Final = 4.0
 _WORK_BYTES: Final = 1024 * 1024
 _MAX_INTERVENTIONS: Final = 1000
 _OPEN_SHARES: Final = """
-SELECT id, work, requested_by,
+SELECT id, revision, work, requested_by,
     (SELECT actor FROM interventions n WHERE instance IS NULL AND n.repair = r.id ORDER BY n.id DESC), created_at
 FROM repair_shares s JOIN repairs r ON r.id = s.repair WHERE cell = ? AND unfinished ORDER BY id DESC"""
+_UNCONFIRMED_SHARES: Final = "SELECT repair FROM repair_shares WHERE cell = ? AND work NOT NULL"
+_HAS_LATER_REVISION: Final = "SELECT 1 FROM repair_shares WHERE repair = ? AND revision > ?"
+_NOTE_REVISION: Final = """
+INSERT INTO repair_shares (repair, cell, unfinished, revision) VALUES (?1, ?2, 0, ?3)
+ON CONFLICT (repair, cell) DO UPDATE SET revision = ?3 WHERE revision < ?3"""
 # Nothing happens to a share whose remaining instances are all suspended, until it is resumed or stopped.
 _BUSY_CELLS: Final = """
 SELECT DISTINCT cell FROM repair_shares WHERE unfinished AND (wanted != 'suspended' OR suspended < unfinished)"""
@@ -61,6 +75,7 @@ ShareReports = dict[int, dict[str, int | None]]
 
 class _OpenShare(msgspec.Struct):
     repair: int
+    revision: int
     origin: RepairOrigin
     work: RepairShare | None = None
 
@@ -122,6 +137,20 @@ class Handover:
         """Pass on what was just noted about these instances, so that the client's next page shows it."""
         await self._deliver([cell for cell in self._cells.divide(instances) if cell != self._cells.own])
 
+    async def fetch_shares_for(self, call: ClientRequest) -> None:
+        """Get this cell's missing shares before a request that reads their items. Raises `Refused`."""
+        if not self._cells.is_first and _reads_items(call):
+            await self._cells.call(FIRST_CELL, f"POST {MISSING_SHARES_PATH}", self._cells.own, may_lag=True)
+
+    async def send_missing_shares(self, cell: int) -> None:
+        """Return when a cell has its shares of all present repairs. Raises `Refused`."""
+        needed = self._list_unconfirmed(cell)
+        while needed & (missing := self._list_unconfirmed(cell)):
+            await self._try_sending(cell, _WAIT_SECONDS)
+            if missing <= self._list_unconfirmed(cell):
+                detail = f"Cell {cell} has not received its part of a batch operation yet. Try again soon."
+                raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+
     def receive(self, message: HandoverMessage) -> ShareReports:
         """Follow another cell's message."""
         adopt_foreign(self._database, message.interventions)
@@ -148,7 +177,8 @@ class Handover:
             repairs.add(share.work, {}, share.origin, share.repair)
         if wanted == "stopped":
             repairs.stop(share.repair)
-        else:
+        elif not self._database.execute(_HAS_LATER_REVISION, (share.repair, share.revision)).fetchone():
+            self._database.execute(_NOTE_REVISION, (share.repair, self._cells.own, share.revision))
             repairs.suspend(share.repair, is_suspended=wanted == "suspended")
         return True
 
@@ -199,13 +229,16 @@ class Handover:
     def _list_open(self, cell: int) -> list[_OpenShare]:
         shares = []
         size = 0
-        for repair, work, *origin in self._database.execute(_OPEN_SHARES, (cell,)):
-            share = _OpenShare(repair, RepairOrigin(*origin))
+        for repair, revision, work, *origin in self._database.execute(_OPEN_SHARES, (cell,)):
+            share = _OpenShare(repair, revision, RepairOrigin(*origin))
             if work and (not size or size + len(work) <= _WORK_BYTES):
                 share.work = msgspec.json.decode(work, type=RepairShare)
                 size += len(work)
             shares.append(share)
         return shares
+
+    def _list_unconfirmed(self, cell: int) -> set[int]:
+        return {repair for (repair,) in self._database.execute(_UNCONFIRMED_SHARES, (cell,))}
 
     def _read_wanted(self, cell: int) -> dict[int, str] | None:
         if not self._cells.is_first:
@@ -215,3 +248,12 @@ class Handover:
     def _list_interventions(self, cell: int) -> list[ForeignIntervention]:
         rows = list_foreign(self._database, self._follower.progress.cells)
         return [row for row in rows if self._cells.find_cell(row.instance) == cell][:_MAX_INTERVENTIONS]
+
+
+def _reads_items(call: ClientRequest) -> bool:
+    """Instances can be filtered by a batch operation wherever they are searched, counted or selected."""
+    if call.method != "GET":
+        return False
+    if call.rest_route:
+        return call.rest_route == _ITEM_ROUTE or bool(_ITEM_FILTER.search(call.body))
+    return bool(_ITEM_PATH.fullmatch(call.path))

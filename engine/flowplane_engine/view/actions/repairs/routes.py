@@ -21,7 +21,13 @@ from flowplane_engine.view.actions.repairs.actions import (
     VariableAction,
 )
 from flowplane_engine.view.actions.repairs.dry_runs import preview_repair
-from flowplane_engine.view.actions.repairs.handover import HANDOVER_PATH, Handover, HandoverMessage, ShareReports
+from flowplane_engine.view.actions.repairs.handover import (
+    HANDOVER_PATH,
+    MISSING_SHARES_PATH,
+    Handover,
+    HandoverMessage,
+    ShareReports,
+)
 from flowplane_engine.view.actions.repairs.selection import check_count, explain_no_match, plan_shares, select_by_filter
 from flowplane_engine.view.actions.repairs.shares import UNFINISHED, RepairOrigin, RepairShare, count_items, has_items
 from flowplane_engine.view.history.tables.rows import read_rows
@@ -93,10 +99,11 @@ async def add_repair(
 ) -> int:
     """Store a repair with the share of each cell, and return its id. Raises `Refused`."""
     view = request.view
-    check_count(sum(len(share.instances) for share in shares.values()))
+    count = sum(len(share.instances) for share in shares.values())
+    check_count(count)
     own = shares.get(view.cells.own) or RepairShare(action, [])
     others = {cell: share for cell, share in shares.items() if cell != view.cells.own and share.instances}
-    if not view.repairs.free_capacity(len(own.instances)):
+    if not view.repairs.free_capacity(count):
         detail = "Too many batch operations are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     repair = view.repairs.add(own, others, RepairOrigin(requested_by, request.actor_id, view.follower.progress.now))
@@ -117,6 +124,11 @@ async def confirm_state(request: RepairRequest, repair: int) -> None:
 @route("POST", HANDOVER_PATH, **BETWEEN_CELLS)
 def _receive_handover(request: RepairRequest) -> ShareReports:
     return request.view.handover.receive(msgspec.json.decode(request.body, type=HandoverMessage))
+
+
+@route("POST", MISSING_SHARES_PATH, **BETWEEN_CELLS)
+async def _send_missing_shares(request: RepairRequest) -> None:
+    await request.view.handover.send_missing_shares(msgspec.json.decode(request.body, type=int))
 
 
 def _check_variables(request: RepairRequest, action: AnyAction) -> None:

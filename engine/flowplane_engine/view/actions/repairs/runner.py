@@ -25,7 +25,14 @@ from flowplane_engine.view.actions.repairs.actions import (
     SetVariables,
     StoredAction,
 )
-from flowplane_engine.view.actions.repairs.shares import SHARE_TABLE, STOPPED, RepairOrigin, RepairShare, has_items
+from flowplane_engine.view.actions.repairs.shares import (
+    ITEM_COUNT,
+    SHARE_TABLE,
+    STOPPED,
+    RepairOrigin,
+    RepairShare,
+    has_items,
+)
 from flowplane_engine.view.history.retention import TROUBLED_MS
 from flowplane_engine.view.history.tables.database import count_rebuilds, transaction
 from flowplane_engine.view.queries.interventions import (
@@ -63,11 +70,15 @@ SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
 _IS_RUNNING: Final = has_items("unfinished")
 _OUTDATED: Final = f"SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1) AND {_IS_RUNNING}"
-# Every view and every backup has them all.
+# Every view and every backup has them all. The first cell counts the items of all cells, so that no other cell refuses
+# a share, or forgets one by itself.
 MAX_REPAIRS: Final = 2000
 MAX_ITEMS: Final = 1_000_000
-_ENDED: Final = f"""
-SELECT id, (SELECT count(*) FROM repair_items WHERE repair = id) FROM repairs WHERE NOT {_IS_RUNNING} ORDER BY id"""
+_ENDED: Final = f"SELECT id, {ITEM_COUNT} FROM repairs WHERE NOT {_IS_RUNNING} ORDER BY id"
+_USED: Final = """
+SELECT count(*), (SELECT count(*) FROM repair_items)
+    + (SELECT coalesce(sum(unfinished + succeeded + failed + skipped), 0) FROM repair_shares)
+FROM repairs"""
 _DELETED_AT_ONCE: Final = 200
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
@@ -110,9 +121,7 @@ class RepairRunner:
         """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
         database = self._database
         deleted = []
-        repairs, items = database.execute(
-            "SELECT count(*), (SELECT count(*) FROM repair_items) FROM repairs"
-        ).fetchone()
+        repairs, items = database.execute(_USED).fetchone()
         with closing(database.execute(_ENDED)) as ended:
             while repairs >= MAX_REPAIRS or items + instance_count > MAX_ITEMS:
                 if (oldest := ended.fetchone()) is None:
@@ -179,7 +188,8 @@ class RepairRunner:
         self._has_work.set()
 
     def _want(self, repair: int, state: str) -> None:
-        query = "UPDATE repair_shares SET wanted = ?1 WHERE repair = ?2 AND wanted NOT IN (?1, 'stopped')"
+        query = """UPDATE repair_shares SET wanted = ?1, revision = revision + 1
+            WHERE repair = ?2 AND wanted NOT IN (?1, 'stopped')"""
         self._database.execute(query, (state, repair))
 
     def delete_old(self, now: int) -> None:

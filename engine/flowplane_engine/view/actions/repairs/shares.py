@@ -12,11 +12,12 @@ import msgspec
 
 from flowplane_engine.view.actions.repairs.actions import StoredAction
 
-# `work` is a `RepairShare` until its cell has confirmed it. `wanted` is running, suspended or stopped.
+# `work` is a `RepairShare` until its cell has confirmed it. `wanted` is running, suspended or stopped, and
+# `revision` counts its changes. The share's own cell has a row without counts, for the revision that it follows.
 SHARE_TABLE: Final = """
 CREATE TABLE IF NOT EXISTS repair_shares (repair INT, cell INT, work BLOB, wanted TEXT, unfinished INT,
     suspended INT DEFAULT 0, succeeded INT DEFAULT 0, failed INT DEFAULT 0, skipped INT DEFAULT 0,
-    stopped INT DEFAULT 0, changed_at INT, PRIMARY KEY (repair, cell));
+    stopped INT DEFAULT 0, changed_at INT, revision INT DEFAULT 0, PRIMARY KEY (repair, cell));
 """
 UNFINISHED: Final = "'pending', 'suspended', 'sent'"
 STOPPED: Final = "The batch operation was stopped."
@@ -29,6 +30,9 @@ COUNTED_ITEMS: Final = {
     "skipped": "state = 'skipped'",
     "stopped": f"state = 'skipped' AND message = '{STOPPED}'",
 }
+# The number of a repair's items in all cells, for a row of `repairs`.
+ITEM_COUNT: Final = """((SELECT count(*) FROM repair_items WHERE repair = id)
+    + (SELECT coalesce(sum(unfinished + succeeded + failed + skipped), 0) FROM repair_shares WHERE repair = id))"""
 
 
 class RepairShare(msgspec.Struct):
