@@ -38,6 +38,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         for_cell: it is no erasure of its own, but cleans this cell after the erasures of that one
             (`view.actions.erasure.cleanings`).
         is_logs_only: such a cleaning leaves the view's files alone.
+        deleted_elsewhere: until such a cleaning is done, the `secret` and the `roots` of each deletion in that cell.
     """
 
     id: str
@@ -61,6 +62,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     quoted_places: frozenset[tuple[str, str]] = frozenset()
     for_cell: int = 0
     is_logs_only: bool = False
+    deleted_elsewhere: tuple[tuple[bytes, tuple[str, ...]], ...] = ()
 
 
 def make_digest(secret: bytes, value: str | int | list[str]) -> str:

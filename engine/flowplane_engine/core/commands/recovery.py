@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.snapshot_rows import PartitionRow
 
 
-def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
+def repeat_requests(sender: State, receiver: int, *, is_other_cell: bool = False) -> Iterator[PartitionRequest]:
     """Yield the requests that the sender's state still implies. Each is safe to receive twice.
 
     Messages and signals that were delivered in the lost records are lost with them.
@@ -34,7 +34,8 @@ def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
         yield from (share.report for share in sender.job_shares.own.values() if share.report)
     for wait in list_waits(sender):
         if isinstance(wait, MessageSubscription) and sender.find_remote_home(wait.correlation_key) == receiver:
-            yield Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
+            instances = (wait.owner.process_instance.key, wait.owner.root.key) if is_other_cell else ()
+            yield Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once, 0, instances)
 
 
 def take_back_lost_settings(tokens: Tokens, receiver: int, receiver_format: int) -> None:

@@ -35,6 +35,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
     Attributes:
         is_once: the first message ends the wait.
         opened_at: when the wait began; 0 in a cluster of one cell.
+        instances: the waiting instance and its top-level one, for an erasure; empty in a cluster of one cell.
     """
 
     key: int
@@ -43,6 +44,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
     process_id: str
     is_once: bool
     opened_at: int = 0
+    instances: tuple[int, ...] = ()
 
 
 class Unsubscribe(_Request, tag=3):

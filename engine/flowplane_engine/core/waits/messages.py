@@ -315,6 +315,7 @@ class MessageBroker:
             request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
             if self._tokens.budgets.memory_limits.cells.has_other_cells:
                 request.opened_at = self._state.now
+                request.instances = wait.owner.process_instance.key, wait.owner.root.key
             self._tokens.send(home, request)
 
     def take_delivery(self, delivery: DeliverMessage) -> None:

@@ -158,7 +158,8 @@ class OutboxSender:
         if receipt.received < shipment.after:
             # This block ends only once the state that implies these requests is on disk.
             async with partition.reading() as state:
-                shipment.repeated = [msgspec.Raw(encode(request)) for request in repeat_requests(state, receiver)]
+                requests = repeat_requests(state, receiver, is_other_cell=True)
+                shipment.repeated = [msgspec.Raw(encode(request)) for request in requests]
             logger.warning("requests_repeated sender=%d receiver=%d", shipment.sender, receiver)
             receipt = await self._send(shipment)
         await self._confirm(shipment, receipt)

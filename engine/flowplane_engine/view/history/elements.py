@@ -136,7 +136,7 @@ class Elements:
         if event.parent_key:
             caller, _ = self.locate(event.parent_key)
             assert caller is not None
-            root = self._find_root(caller)
+            root = self.find_root(caller)
         self.buffer.instances[event.key] = InstanceRow(
             event.key, event.process_key, process_id, self.now, event.parent_key or None, root, int(self.is_restoring)
         )
@@ -155,7 +155,8 @@ class Elements:
         self.traces.add_instance(event)
         self.aggregates.count(Change.STARTED, process_id, self.now)
 
-    def _find_root(self, key: int) -> int:
+    def find_root(self, key: int) -> int:
+        """Return the key of an instance's top-level instance."""
         if (row := self.buffer.instances.get(key)) is not None:
             return row.root or key
         return int(self._execute("SELECT coalesce(root, key) FROM instances WHERE key = ?", (key,)).fetchone()[0])

@@ -11,7 +11,7 @@ from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.view.history.row_buffer import WaitRow
 from flowplane_engine.view.history.tables.database import key_range
 from flowplane_engine.view.history.tables.gaps import list_gaps
-from flowplane_engine.view.history.tables.topics import WAS_AWAITED, hash_key
+from flowplane_engine.view.history.tables.topics import RENEW_TOPIC, WAS_AWAITED, add_instances, hash_key
 
 if TYPE_CHECKING:
     import sqlite3
@@ -74,9 +74,7 @@ class Waits:
             e.WaitEnded: self._end_wait,
             e.JobCancelled: lambda event: self._end_job(event.key, state="CANCELED"),
             e.JobDenied: lambda event: self._end_job(event.key, state="COMPLETED", denied_reason=_cut(event.reason)),
-            e.RemoteSubscribed: lambda event: self._add_topic(
-                event.subscription.name, event.subscription.correlation_key
-            ),
+            e.RemoteSubscribed: self._note_remote_subscription,
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: self._correlate_message,
             e.MessageReturned: self._return_message,
@@ -203,8 +201,10 @@ class Waits:
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
         self._subscribe("message", event, event.name, correlation_key=_cut(event.correlation_key))
         self._elements.subscriptions.add(self._buffer.waits[event.key])
-        self._add_topic(event.name, event.correlation_key)
-        self._elements.add_correlation_key(self._elements.locate(event.owner_key)[0], event.correlation_key)
+        instance, _ = self._elements.locate(event.owner_key)
+        assert instance is not None
+        self._add_topic(event.name, event.correlation_key, (instance, self._elements.find_root(instance)))
+        self._elements.add_correlation_key(instance, event.correlation_key)
 
     def _set_due(self, key: int, due: int) -> None:
         self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
@@ -262,9 +262,18 @@ class Waits:
 
     # Messages ---------------------------------------------------------------------------------------------------------
 
-    def _add_topic(self, name: str, correlation_key: str) -> None:
-        row = _cut(name), hash_key(_cut(correlation_key)), self._elements.now
+    def _add_topic(self, name: str, correlation_key: str, instances: tuple[int, ...]) -> None:
+        key_hash = hash_key(_cut(correlation_key))
+        self._execute("DELETE FROM topics WHERE name = ? AND correlation_key = ?", (_cut(name), key_hash))
+        row = _cut(name), add_instances(key_hash, instances), self._elements.now
         self._execute("INSERT OR REPLACE INTO topics VALUES (?, ?, ?)", row)
+
+    def _note_remote_subscription(self, event: e.RemoteSubscribed) -> None:
+        request = event.subscription
+        if request.instances:
+            self._add_topic(request.name, request.correlation_key, request.instances)
+        else:
+            self._execute(RENEW_TOPIC, (_cut(request.name), _cut(request.correlation_key), self._elements.now))
 
     def _publish_message(self, event: e.MessagePublished) -> None:
         self._execute(
@@ -275,10 +284,8 @@ class Waits:
     def _correlate_message(self, event: e.MessageCorrelated) -> None:
         values = self._elements.now, event.key
         self._execute("UPDATE messages SET state = 'received', ended_at = ? WHERE key = ? AND ended_at IS NULL", values)
-        self._execute(
-            "INSERT OR REPLACE INTO topics SELECT name, hash_key(correlation_key), ? FROM messages WHERE key = ?",
-            values,
-        )
+        if topic := self._execute("SELECT name, correlation_key FROM messages WHERE key = ?", (event.key,)).fetchone():
+            self._execute(RENEW_TOPIC, (*topic, self._elements.now))
 
     def _return_message(self, event: e.MessageReturned) -> None:
         self._execute("UPDATE messages SET state = 'buffered', ended_at = NULL WHERE key = ?", (event.key,))

@@ -92,9 +92,12 @@ class CellScenario(Partitions):
 
     def __init__(self, folder, *files, cells=4):
         super().__init__(*files, partitions=cells)
+        self.accepts_purges = False
         self.one, self.several = ViewsOfCells(self, 1, folder), ViewsOfCells(self, cells, folder)
 
     async def send_command(self, command):
+        if self.accepts_purges:
+            return Response(200, b"{}")
         raise AssertionError(f"This scenario has no node for {command.path}.")
 
     @property

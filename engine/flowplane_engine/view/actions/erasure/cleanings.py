@@ -36,6 +36,7 @@ class Cleaning(msgspec.Struct):
     for_cell: int
     is_logs_only: bool = True
     quoted_places: frozenset[tuple[str, str]] = frozenset()
+    deleted_elsewhere: tuple[tuple[bytes, tuple[str, ...]], ...] = ()
 
 
 class CleaningProgress(msgspec.Struct):
@@ -83,6 +84,10 @@ class Cleanings:
 
     async def _clean(self, cell: int, erasures: list[Erasure]) -> None:
         cleaning = Cleaning(make_id(), self._cells.own)
+        if any(it.roots for it in erasures):
+            # That cell has the topics of subscriptions, even of those that have arrived after its copy of an erasure.
+            cleaning.deleted_elsewhere = tuple((it.secret, tuple(it.roots)) for it in erasures if it.is_deletion)
+            cleaning.is_logs_only = False
         if cell == FIRST_CELL:
             # Its files may have this cell's data too: alerts quote incidents and keys, and repairs have variables.
             cleaning.quoted_places = frozenset(place for it in erasures for place in it.quoted_places)

@@ -73,9 +73,10 @@ class DeletionCollector:
                 _merge(entries, [*erasures, replace(erasures[-1], id=make_id(), erased_at=0, counts={})])
 
 
-def has_capacity(entries: Entries[Erasure], count: int) -> bool:
-    """Return whether this many further deletions can wait for the logs to be cleaned."""
-    return count + sum(len(it.roots) for it in entries.values() if it.is_deletion and not it.clean_at) <= MAX_UNFINISHED
+def has_capacity(entries: Entries[Erasure], count: int, cell_count: int) -> bool:
+    """Return whether this many further deletions can wait for the logs. Meanwhile, each cell stores those of all."""
+    unfinished = sum(len(it.roots) for it in entries.values() if it.is_deletion and not it.clean_at)
+    return count + unfinished <= MAX_UNFINISHED // cell_count
 
 
 def _find_kind(erasure: Erasure) -> tuple[bool, bytes, tuple[str, ...], bool]:

@@ -109,7 +109,7 @@ class Eraser:
         return True
 
     async def erase_mentions(self) -> None:
-        """Delete the evaluations, cases, topics and texts that have a business key."""
+        """Delete the evaluations, cases, topics and texts that have a business key or an erased instance's key."""
         search = self._search
         for keys in search.find_evaluations(self._database):
             removal.remove_evaluations(self._database, keys)
@@ -120,8 +120,6 @@ class Eraser:
                 await asyncio.sleep(0)
         topics = await _collect(search.find_topics(self._database))
         self._database.executemany("DELETE FROM topics WHERE (name, correlation_key) = (?, ?)", topics)
-        for _ in removal.hash_earlier_topics(self._database):
-            await asyncio.sleep(0)
         # An alert may go on quoting later data with the same key, which says nothing about the logs.
         matched = set(search.matched)
         removal.redact_alerts(self._database, self._quotes_erased)

@@ -125,6 +125,8 @@ class Erasures:
             self.entries.exchange({it.id for it in earlier if not it.clean_at or it.clean_at < kept_at}, erasure)
             self._has_news.set()
         erasure = self.entries[cleaning.id]
+        if erasure.clean_at and erasure.deleted_elsewhere:
+            self.entries.put(replace(erasure, deleted_elsewhere=()))
         return CleaningProgress(bool(erasure.clean_at), self.list_obstacles(erasure))
 
     def draft(self, now: int, own_sources: tuple[str, ...]) -> Erasure:
@@ -134,7 +136,7 @@ class Erasures:
 
     def delete(self, keys: list[int], own_sources: tuple[str, ...]) -> bool:
         """Delete ended instances and evaluations, unless too many deletions are unfinished. Raises `OSError`."""
-        if not has_capacity(self.entries, len(keys)):
+        if not has_capacity(self.entries, len(keys), len(self._cells.all)):
             return False
         if not (starts := find_deletable(self._database, keys)):
             return True

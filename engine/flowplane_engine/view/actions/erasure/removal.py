@@ -21,11 +21,10 @@ from flowplane_engine.view.stalls.near_misses import quote
 from flowplane_engine.view.stalls.stall import Reason
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable
 
 _LISTED: Final = "IN (SELECT value FROM json_each(?))"
 _STEPS: Final = "SELECT case_number, time, rank, origin FROM monitor_steps"
-_TOPICS_AT_ONCE: Final = 1000
 _OWN_TOPICS: Final = """WITH erased AS (SELECT value FROM json_each(?))
 SELECT name, correlation_key FROM (
     SELECT name, correlation_key FROM subscriptions WHERE instance IN erased
@@ -61,33 +60,17 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
 
 
 def _remove_correlation_keys(database: sqlite3.Connection, listed: tuple[str]) -> None:
-    """Delete the topics that no other instance has waited for, and the texts that quote these instances' keys."""
+    """Delete the texts that quote these instances' keys, and their topics that name no instance."""
     query = f"SELECT id FROM correlation_keys WHERE instance {_LISTED}"
     if quotes := {quote(key) for (key,) in database.execute(query, listed)}:
         redact_alerts(database, lambda stall, _: _quotes_key(stall, quotes))
     with transaction(database):
-        query = "DELETE FROM topics WHERE name = ?1 AND correlation_key IN (?2, hash_key(?2))"
+        query = "DELETE FROM topics WHERE name = ?1 AND correlation_key = hash_key(?2)"
         database.executemany(query, database.execute(_OWN_TOPICS, listed).fetchall())
 
 
 def _quotes_key(stall: dict[str, Any], quotes: set[str]) -> bool:
     return stall.get("reason") == Reason.UNMATCHED_MESSAGE and any(it in str(stall["explanation"]) for it in quotes)
-
-
-def hash_earlier_topics(database: sqlite3.Connection) -> Iterator[None]:
-    """Hash the keys that releases up to 1.7.0 have stored, in portions. Their instances may no longer be known."""
-    query = f"""SELECT name, correlation_key FROM topics WHERE (name, correlation_key) > (?, ?)
-        ORDER BY 1, 2 LIMIT {_TOPICS_AT_ONCE}"""
-    chosen = "WHERE (name, correlation_key) = (?1, ?2)"
-    after = "", ""
-    while rows := database.execute(query, after).fetchall():
-        earlier = [(name, key) for name, key in rows if isinstance(key, str)]
-        with transaction(database):
-            # A row that already has the hash is the later one.
-            database.executemany(f"UPDATE OR IGNORE topics SET correlation_key = hash_key(?2) {chosen}", earlier)
-            database.executemany(f"DELETE FROM topics {chosen}", earlier)
-        after = rows[-1]
-        yield
 
 
 def remove_deleted(database: sqlite3.Connection, events: sqlite3.Connection | None, keys: list[int]) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.protocol.erasures import make_digest
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.attachments import select_ids
-from flowplane_engine.view.history.tables.topics import hash_key
+from flowplane_engine.view.history.tables.topics import hash_key, split_topic
 from flowplane_engine.view.monitors.event_steps import locate_key
 
 if TYPE_CHECKING:
@@ -61,6 +61,10 @@ class Search:
         self._variable_keys = {place for it in erasures for place in it.variable_keys}
         self._shared = {digest for it in erasures for digest in it.shared_attachments}
         self._cleanings = [it for it in erasures if it.for_cell]
+        self._deleted_elsewhere = [
+            (it.id, secret, frozenset(digests)) for it in erasures for secret, digests in it.deleted_elsewhere
+        ]
+        self._has_instances = self._has_roots or self._has_deletions or bool(self._deleted_elsewhere)
         self._by_digest: dict[str, list[Erasure]] = {}
         for erasure in erasures:
             for digest in (erasure.business_key, erasure.topic_key, *erasure.roots, *erasure.attachments):
@@ -167,9 +171,28 @@ class Search:
         """Yield names with correlation keys or their hashes."""
         query = f"SELECT * FROM topics WHERE (name, correlation_key) > (?, ?) ORDER BY 1, 2 LIMIT {_AT_ONCE}"
         after = "", ""
-        while self._has_keys and (rows := database.execute(query, after).fetchall()):
-            yield [(name, it) for name, it, time in rows if self.names(it.hex() if isinstance(it, bytes) else it, time)]
+        while (self._has_keys or self._has_instances) and (rows := database.execute(query, after).fetchall()):
+            yield [(name, stored) for name, stored, time in rows if self._names_topic(stored, time)]
             after = rows[-1][:2]
+
+    def _names_topic(self, stored: str | bytes, time: int) -> bool:
+        if isinstance(stored, str):
+            # Releases up to 1.7.0 have not noted the instance, so it may be any erased one.
+            return self.names(stored, time) or self._has_instances
+        key_hash, instances = split_topic(stored)
+        if self._has_keys and self.names(key_hash.hex(), time):
+            return True
+        return bool(instances) and self._names_waiting(instances)
+
+    def _names_waiting(self, instances: list[int]) -> bool:
+        """A topic has no start to compare. In another cluster's data it goes too, which only hides a duplicate."""
+        deleted = name_deletion(instances[0])
+        keys = [*(instances if self._has_roots else ()), *([deleted] if self._has_deletions else ())]
+        digests = (make_digest(secret, key) for secret in self._secrets for key in keys)
+        found = {it.id for digest in digests for it in self._by_digest.get(digest, ())}
+        found |= {it for it, secret, named in self._deleted_elsewhere if make_digest(secret, deleted) in named}
+        self.matched |= found - self._foreign
+        return bool(found)
 
     def find_events(self, database: sqlite3.Connection, after: int = 0) -> Iterator[list[int]]:
         """Yield the numbers of outside events, some of them repeatedly."""

@@ -46,7 +46,7 @@ _TABLES: Final = {
         ended_at INT, message TEXT)""",
     "messages": """(key INTEGER PRIMARY KEY, name TEXT, correlation_key TEXT, state TEXT, published_at INT,
         expires_at INT, ended_at INT)""",
-    # The names and hashed correlation keys that an instance has waited for, or that have started one.
+    # The names and hashed correlation keys that an instance has waited for, or that have started one (`tables.topics`).
     "topics": "(name TEXT, correlation_key TEXT, seen_at INT, PRIMARY KEY (name, correlation_key)) WITHOUT ROWID",
     "workers": "(job_type TEXT, name TEXT, seen_at INT, PRIMARY KEY (job_type, name)) WITHOUT ROWID",
     # The periods in which a job type had any worker.
@@ -123,7 +123,7 @@ def connect(file: Path | str) -> sqlite3.Connection:
     database.executescript(_SETTINGS)
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
     database.create_function("compact_json", 1, compact_json, deterministic=True)
-    database.create_function("hash_key", 1, hash_key, deterministic=True)
+    database.create_function("hash_key", -1, hash_key, deterministic=True)
     database.create_function("key_at", 2, lambda value, path: find_key(value, split_path(path)[1:]), deterministic=True)
     return database
 

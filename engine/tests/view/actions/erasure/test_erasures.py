@@ -198,7 +198,10 @@ def test_a_correlation_key_goes_with_the_last_instance_that_waited_with_it(waiti
 
 
 @pytest.mark.parametrize("is_from_earlier_release", [False, True])
-def test_an_expired_instance_leaves_only_a_hash_that_its_business_key_erases(waiting, is_from_earlier_release):
+@pytest.mark.parametrize("is_by_business_key", [False, True])
+def test_an_expired_instance_leaves_no_hash_of_its_correlation_key(
+    waiting, is_from_earlier_release, is_by_business_key
+):
     key = wait_and_cancel(waiting, ANN)
     if is_from_earlier_release:
         waiting.database.execute("UPDATE topics SET correlation_key = ?", (ANN,))
@@ -206,10 +209,10 @@ def test_an_expired_instance_leaves_only_a_hash_that_its_business_key_erases(wai
     wait_and_cancel(waiting, "bob")
     delete_instances(waiting.database, [(key,)])
     assert is_duplicate(waiting, "carl")
-    erase(waiting, instances=[key])
+    erase(waiting, **{"business_key": ANN} if is_by_business_key else {"instances": [key]})
     assert "neil" not in dump(waiting)
-    erase(waiting, business_key=ANN)
-    assert [is_duplicate(waiting, it) for it in (ANN, "bob", "carl")] == [False, True, True]
+    # An earlier release has not noted whose key "carl" is, so it may be that of the erased instance.
+    assert [is_duplicate(waiting, it) for it in (ANN, "bob", "carl")] == [False, True, is_by_business_key]
 
 
 @pytest.mark.parametrize("is_in_other_cell", [False, True])
