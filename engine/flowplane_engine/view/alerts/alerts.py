@@ -17,7 +17,7 @@ from flowplane_engine.view.alerts.unreplicated import UnreplicatedAlerts
 from flowplane_engine.view.destinations.base.channel import Channel, Reporter
 from flowplane_engine.view.destinations.registry import CHANNELS
 from flowplane_engine.view.history.tables.database import transaction
-from flowplane_engine.view.stalls.all_cells import ClusterStalls
+from flowplane_engine.view.stalls.all_cells import WATCHING_CELL, ClusterStalls
 
 if TYPE_CHECKING:
     import sqlite3
@@ -79,38 +79,58 @@ class Alerts:
     def add_webhook(self, webhook: Channel) -> None:
         """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
         self.webhooks.put(webhook)
-        self._have_changed.set()
-        with transaction(self._database):
-            self._announce(self.evaluator.list_open().values(), [webhook])
+        self._follow_addition(webhook)
 
     def change_webhook(self, webhook: Channel) -> None:
         """Replace a webhook, and tell it about the open alerts that only now pass its filters. Raises `OSError`."""
         earlier = self.webhooks[webhook.id]
-        has_moved = webhook.keeps_incidents and (webhook.url, webhook.routing_key) != (earlier.url, earlier.routing_key)
-        if has_moved:
+        if webhook.keeps_incidents and (webhook.url, webhook.routing_key) != (earlier.url, earlier.routing_key):
             webhook = msgspec.structs.replace(webhook, series=webhook.revision)
         self.webhooks.put(webhook)
+        self._follow_change(earlier, webhook)
+
+    def delete_webhook(self, webhook_id: str) -> None:
+        """Delete a webhook with its queue and log. Raises `OSError`."""
+        webhook = self.webhooks[webhook_id]
+        self.webhooks.delete(webhook_id)
+        self._follow_deletion(webhook)
+
+    def adopt_stored(self) -> None:
+        """Use the webhooks that were copied from the first cell, as if each had been changed here."""
+        earlier = self.webhooks
+        self.webhooks = self._store.open(Section.WEBHOOKS, CHANNELS)
+        for key in earlier.keys() - self.webhooks.keys():
+            self._follow_deletion(earlier[key])
+        for key, webhook in self.webhooks.items():
+            if key not in earlier:
+                self._follow_addition(webhook)
+            elif webhook != earlier[key]:
+                self._follow_change(earlier[key], webhook)
+
+    def _follow_addition(self, webhook: Channel) -> None:
+        self._have_changed.set()
+        with transaction(self._database):
+            self._announce(self.evaluator.list_open().values(), [webhook])
+
+    def _follow_change(self, earlier: Channel, webhook: Channel) -> None:
         if delivery_task := self._delivery_tasks.pop(webhook.id, None):
             delivery_task.cancel()
         self._have_changed.set()
         stalls = self._describe_open()
         untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall)]
         # Another service of PagerDuty knows none of them.
-        if has_moved:
+        if webhook.series != earlier.series:
             self.retired.add(earlier, stalls)
             untold = list(stalls)
         with transaction(self._database):
             self.deliveries.end_backoff(webhook.id)
             self._announce(untold, [webhook])
 
-    def delete_webhook(self, webhook_id: str) -> None:
-        """Delete a webhook with its queue and log. Raises `OSError`."""
-        webhook = self.webhooks[webhook_id]
-        self.webhooks.delete(webhook_id)
+    def _follow_deletion(self, webhook: Channel) -> None:
         self.retired.add(webhook, self.evaluator.list_open().values())
-        if delivery_task := self._delivery_tasks.pop(webhook_id, None):
+        if delivery_task := self._delivery_tasks.pop(webhook.id, None):
             delivery_task.cancel()
-        self.deliveries.delete_old(self._list_owners() - {webhook_id})
+        self.deliveries.delete_old(self._list_owners() - {webhook.id})
 
     async def run(self) -> None:
         """Open, close and deliver alerts until this is cancelled."""
@@ -141,7 +161,7 @@ class Alerts:
             await self.look(time.monotonic(), is_active=self._is_running)
 
     async def look(self, seconds: float, *, is_active: bool) -> None:
-        """Search for stalls once. Only the active view of the first cell opens and closes alerts."""
+        """Search for stalls once. The first cell's active view has all alerts but the one about that cell."""
         cells = self._stalls.cells
         as_of = self._stalls.complete_at
         is_complete = as_of is not None
@@ -160,13 +180,19 @@ class Alerts:
             self.evaluator.other_rebuilds = self._stalls.other_rebuilds
         else:
             if is_active:
-                await self._stalls.report(as_of, renews=True)
+                await asyncio.gather(self._stalls.report(as_of, renews=True), self._watch_first_cell(seconds))
             return
         now = self._follower.progress.now
         if is_active:
             self.update(stalls, now, seconds, is_complete=is_complete)
         else:
             self.evaluator.observe(stalls, now, seconds, is_complete=is_complete)
+
+    async def _watch_first_cell(self, seconds: float) -> None:
+        cells = self._stalls.cells
+        if cells.own == WATCHING_CELL and cells.own in cells.all and (self.webhooks or self.evaluator.list_open()):
+            stalls = await self._stalls.check_first_cell(_REPORT_SECONDS)
+            self.update(stalls, self._follower.progress.now, seconds, is_complete=True)
 
     def update(self, stalls: list[Stall], now: int, seconds: float, *, is_complete: bool) -> None:
         """Open and close alerts, and queue their messages. The arguments are those of `Evaluator.evaluate`."""

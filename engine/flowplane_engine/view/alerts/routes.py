@@ -207,6 +207,7 @@ def get_webhook(request: _Request) -> schemas.Webhook:
     own_body=schemas.WebhookChange,
     checks_etag=True,
     probe=_probe,
+    changes_all_cells=True,
 )
 def change_webhook(request: _Request) -> schemas.Webhook:
     """Change, pause or resume a webhook.
@@ -228,7 +229,15 @@ def change_webhook(request: _Request) -> schemas.Webhook:
     return _describe_webhook(request, webhook)
 
 
-@route("POST", "webhooks/{webhook_id}/rotate-secret", since=FIRST_CHANGES, needs=Scope.READ, checks_etag=True)
+@route(
+    "POST",
+    "webhooks/{webhook_id}/rotate-secret",
+    since=FIRST_CHANGES,
+    needs=Scope.READ,
+    checks_etag=True,
+    changes_all_cells=True,
+    reveals_secret=True,
+)
 def rotate_webhook_secret(request: _Request) -> schemas.CreatedWebhook:
     """Replace the secret that signs a webhook's messages.
 
@@ -240,7 +249,7 @@ def rotate_webhook_secret(request: _Request) -> schemas.CreatedWebhook:
     return _describe_with_secret(request, webhook)
 
 
-@route("DELETE", "webhooks/{webhook_id}", checks_etag=True)
+@route("DELETE", "webhooks/{webhook_id}", checks_etag=True, changes_all_cells=True)
 def delete_webhook(request: _Request) -> None:
     """Delete a webhook with its deliveries."""
     with writing("webhooks"):

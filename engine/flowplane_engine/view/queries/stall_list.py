@@ -10,7 +10,7 @@ from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Json
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.request import ViewRequest, make_cell_router
-from flowplane_engine.view.stalls.all_cells import REPORT_PATH, StallReport
+from flowplane_engine.view.stalls.all_cells import ALIVE_PATH, REPORT_PATH, StallReport
 from flowplane_engine.view.stalls.shared_rows import ROWS_PATH, RowRequest
 from flowplane_engine.view.stalls.stall import Stall
 
@@ -66,6 +66,12 @@ def _matches(stall: Stall, query: parameters.StallQuery) -> bool:
 async def report_stalls(request: ViewRequest) -> StallReport:
     """Tell another cell what is stuck in this one."""
     return await request.view.all_stalls.report(request.view.all_stalls.complete_at)
+
+
+@cell_route("GET", ALIVE_PATH)
+def confirm_alive(_request: ViewRequest) -> bool:
+    """Show another cell that this one has an active view."""
+    return True
 
 
 @cell_route("POST", ROWS_PATH)

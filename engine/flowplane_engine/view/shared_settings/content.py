@@ -15,9 +15,11 @@ from flowplane_engine.view.exports.exports import ClusterName
 from flowplane_engine.view.queries.request import ReadSide
 from flowplane_engine.view.settings.replication.files import Files
 from flowplane_engine.view.settings.replication.part import Origin
+from flowplane_engine.view.stalls.all_cells import WATCHING_CELL
 
 if TYPE_CHECKING:
     from flowplane_engine.view.actions.erasure.erasures import Erasures
+    from flowplane_engine.view.alerts.alerts import Alerts
     from flowplane_engine.view.connectors.runtime import HttpConnectors
     from flowplane_engine.view.exports.exports import Exports
     from flowplane_engine.view.performance.tracker import PerformanceTracker
@@ -31,6 +33,7 @@ COPIED_SECTIONS: Final = (
     Section.PERFORMANCE,
     Section.TASK_COLUMNS,
     Section.EXPORTS,
+    Section.WEBHOOKS,
 )
 
 
@@ -38,6 +41,7 @@ class SharingView(ReadSide, Protocol):
     """The parts of a view whose settings are shared."""
 
     store: SettingsStore
+    alerts: Alerts
     connectors: HttpConnectors
     erasures: Erasures
     exports: Exports
@@ -68,6 +72,9 @@ def read_shared(view: SharingView, request: CopyRequest) -> SharedSettings:
     """Return the first cell's settings. Raises `OSError`."""
     files = Files(Path(view.settings.data))
     sections = {str(section): files.read(section) for section in COPIED_SECTIONS}
+    if request.cell != WATCHING_CELL:
+        # No other cell needs their secrets.
+        del sections[Section.WEBHOOKS]
     # If a damaged file counted as empty, the other cells would delete the history and the sums that it keeps.
     for section, part in ((Section.RETENTION, view.retention.entries), (Section.PERFORMANCE, view.performance.entries)):
         if not sections[section] and not part.is_complete():
@@ -92,5 +99,6 @@ def adopt_shared(view: SharingView, shared: SharedSettings) -> None:
                 files.write(section, shared.sections[section], Origin.NEWER_REPLICA)
     finally:
         view.exports.adopt_stored()
+        view.alerts.adopt_stored()
         view.reload_history_settings()
         view.stalls.forget()

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.view.history.tables.database import count_rebuilds
 from flowplane_engine.view.stalls.ranking import rank
 from flowplane_engine.view.stalls.stall import Reason, Stall
@@ -19,6 +20,9 @@ if TYPE_CHECKING:
     from flowplane_engine.view.stalls.finder import StallFinder
 
 REPORT_PATH: Final = "/stall-report"
+ALIVE_PATH: Final = "/alive"
+# It has a copy of the alert channels, to tell them when the first cell does not answer.
+WATCHING_CELL: Final = FIRST_CELL + 1
 
 # These are about one cell's nodes or files, so each cell has its own.
 _OF_ONE_CELL: Final = (Reason.SHORTAGE, Reason.LAGGING_VIEW, Reason.UNREADABLE_DATA)
@@ -26,7 +30,7 @@ _FIRST: Final = (Reason.NODE_DOWN, Reason.SHORTAGE, Reason.LAGGING_VIEW)
 _LAST: Final = (Reason.LAGGING_EXPORT, Reason.LAGGING_SOURCE, Reason.RESTORED_KEY, Reason.UNREADABLE_DATA)
 _MISSING_EXPLANATION: Final = (
     "Its nodes are down or cut off, or its history is not running. "
-    "Lists and counts lack its instances, and no alert closes until it is back."
+    "Lists and counts lack its instances, and {} until it is back."
 )
 _MISSING_ADVICE: Final = "Check the cluster's conditions. If the cell does not come back by itself, ask an operator."
 
@@ -84,6 +88,11 @@ class ClusterStalls:
         reports = await self.cells.collect(self.cells.others, f"GET {REPORT_PATH}", None, StallReport, seconds)
         return list(reports.values())
 
+    async def check_first_cell(self, seconds: float) -> list[Stall]:
+        """Return a stall if the first cell does not answer in time."""
+        answers = await self.cells.collect([FIRST_CELL], f"GET {ALIVE_PATH}", None, bool, seconds)
+        return self._describe_missing({*self.cells.all} - {FIRST_CELL} | answers.keys())
+
     def merge(self, reports: Sequence[StallReport]) -> list[Stall]:
         """Return the cluster's stalls, the most urgent first. A cell without a report is a stall itself."""
         groups: dict[str, list[Stall]] = {}
@@ -113,11 +122,14 @@ class ClusterStalls:
     def _describe_missing(self, present: set[int]) -> list[Stall]:
         now = self._follower.progress.now
         self._missing_since = {it: self._missing_since.get(it, now) for it in self.cells.all if it not in present}
-        texts = _MISSING_EXPLANATION, _MISSING_ADVICE
-        return [
-            Stall(Reason.NODE_DOWN, f"Cell {cell} does not answer", *texts, 0, since, f"cell {cell}")
-            for cell, since in self._missing_since.items()
-        ]
+        return [_describe_missing_cell(cell, since) for cell, since in self._missing_since.items()]
+
+
+def _describe_missing_cell(cell: int, since: int) -> Stall:
+    explanation = _MISSING_EXPLANATION.format("no other alert is sent" if cell == FIRST_CELL else "no alert closes")
+    return Stall(
+        Reason.NODE_DOWN, f"Cell {cell} does not answer", explanation, _MISSING_ADVICE, 0, since, f"cell {cell}"
+    )
 
 
 def _add_up(stalls: list[Stall]) -> Stall:

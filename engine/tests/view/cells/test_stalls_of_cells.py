@@ -1,5 +1,8 @@
 """Problems and alerts cover all cells."""
 
+import asyncio
+import json
+
 import pytest
 from tests.core.partitions import key_at
 from tests.languages.bpmn.build import catch, end, message, process, service_task, start
@@ -99,6 +102,53 @@ def test_a_missing_cell_is_a_problem_and_closes_no_alert(shop):
     shop.do(3, "cancel_instance", key)
     shop.pass_minutes(3)
     assert list_alerts(shop) == [("Cell 3 does not answer", "closed"), ("Declined", "closed"), ("Timeout", "open")]
+
+
+def add_channel(shop, **body):
+    channel = shop.several.ask("webhooks", method="POST", body={"url": "https://ops.example.com/alerts"} | body)
+    copy_settings(shop)
+    return f"webhooks/{channel['id']}"
+
+
+def copy_settings(shop):
+    assert asyncio.run(shop.several.views[1].sharing.deliver(100)) == []
+
+
+def list_messages(shop):
+    """Return what the views of all cells have queued."""
+    rows = (it.database.execute("SELECT body FROM deliveries ORDER BY id") for it in shop.several.views.values())
+    bodies = [json.loads(body) for found in rows for (body,) in found]
+    return [(it["type"], it["data"]["alert"]["stall"]["summary"]) for it in bodies]
+
+
+def test_the_channels_learn_once_that_the_first_cell_is_down_and_once_that_it_is_back(shop):
+    add_channel(shop)
+    add_channel(shop, name="Only incidents", reasons=["incident"])
+    shop.pass_minutes(3)
+    shop.several.down.add(1)
+    shop.pass_minutes(4)
+    assert list_messages(shop) == [("alert.opened", "Cell 1 does not answer")]
+    shop.several.down.clear()
+    shop.pass_minutes(4)
+    assert list_messages(shop)[1:] == [("alert.closed", "Cell 1 does not answer")]
+
+
+def test_only_the_second_cell_has_a_copy_of_a_channel_and_resolves_its_incident_after_a_deletion(shop, tmp_path):
+    def list_cells_with_key(section):
+        files = tmp_path.glob(f"*-of-4/{section}*.json")
+        return sorted(it.parent.name for it in files if "k" * 32 in it.read_text())
+
+    path = add_channel(shop, kind="pagerduty", url="https://events.pagerduty.com/v2/enqueue", routing_key="k" * 32)
+    assert list_cells_with_key("") == ["cell-1-of-4", "cell-2-of-4"]
+    shop.several.down.add(1)
+    shop.pass_minutes(2)
+    shop.several.down.clear()
+
+    shop.several.ask(path, method="DELETE")
+    copy_settings(shop)
+
+    assert (list_cells_with_key("webhooks"), list_messages(shop)) == ([], [])
+    assert [len(it.incidents) for it in shop.several.views[2].alerts.retired.entries.values()] == [1]
 
 
 def test_all_is_not_well_while_a_cell_cannot_tell(shop):

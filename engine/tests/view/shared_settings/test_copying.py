@@ -13,6 +13,7 @@ from flowplane_engine.view.dispatch import respond_later
 from flowplane_engine.view.feeds.journal import COPIED
 from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import connect
+from flowplane_engine.view.shared_changes import change_in_all_cells
 from tests.core.scenario import NOON, Scenario
 from tests.languages.bpmn.build import catch, message, process, start
 from tests.view.connectors.parts import webhook
@@ -87,6 +88,21 @@ def test_an_export_waits_for_a_cell_that_lacks_its_last_change(views):
     views.deliver()
     assert views.request("GET", path)["state"] == "paused"
     assert views.second.exports.cluster == views.first.settings.cluster
+
+
+@pytest.mark.parametrize(("method", "end"), [("PATCH", ""), ("POST", "/rotate-secret"), ("DELETE", "")])
+def test_the_change_of_an_alert_channel_succeeds_only_when_its_copy_has_changed(views, method, end):
+    def change():
+        body = b'{"is_paused": true}' if method == "PATCH" else b""
+        channel = views.request("POST", "webhooks", url="https://ops.example.com", name=str(len(views.running)))
+        views.deliver()
+        call = ClientRequest(method, f"webhooks/{channel['id']}{end}", body, None, time.monotonic() + 100, if_match=())
+        return asyncio.run(change_in_all_cells(views.first, call, respond_later)).status
+
+    assert change() == 200
+    assert dict(views.second.alerts.webhooks) == dict(views.first.alerts.webhooks)
+    del views.running[2]
+    assert change() == 503
 
 
 def test_another_cell_keeps_its_position_unless_the_destination_changes(views):

@@ -8,7 +8,7 @@ from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.connectors.parts import SECRET, EchoServer, rest_task, webhook
 from tests.view.events.sending import create_key, event, post, send, wait_for_status
-from tests.view.shared_settings.parts import read_stored, restart_cell
+from tests.view.shared_settings.parts import CellClient, read_stored, restart_cell, running_cells
 from tests.view.sources.reading import SourceClient
 
 pytestmark = pytest.mark.faults
@@ -53,6 +53,24 @@ def test_connectors_serve_an_earlier_version_that_only_another_cell_still_runs(c
         assert [it["headers"]["key"] for it in server.requests] == [SECRET]
     assert read_stored(cluster.nodes[1], "secrets") == []
     assert second.hook("unknown").status_code == 404
+
+
+def test_a_channel_hears_that_the_first_cell_is_down_and_back(tmp_path, receiver, monkeypatch):
+    def list_types():
+        messages = receiver.verify("/alerts", channel["secret"])
+        return [it["type"] for it in messages if it["data"]["alert"]["stall"]["summary"] == "Cell 1 does not answer"]
+
+    monkeypatch.setenv("SSL_CERT_FILE", str(receiver.certificate))
+    with running_cells(tmp_path / "cells") as cluster, CellClient(cluster.nodes[1].port, retries=True) as client:
+        channel = client.change("POST", "webhooks", url=receiver.url("/alerts"))
+        wait_until(lambda: read_stored(cluster.nodes[1], "webhooks"))
+        cluster.kill_cell(1)
+        assert wait_until(list_types) == ["alert.opened"]
+        restart_cell(cluster, 1)
+        wait_until(lambda: list_types() == ["alert.opened", "alert.closed"], list_types)
+
+        client.change("DELETE", f"webhooks/{channel['id']}")
+        assert read_stored(cluster.nodes[1], "webhooks") == []
 
 
 def test_every_node_warns_while_the_connectors_are_off(second):
