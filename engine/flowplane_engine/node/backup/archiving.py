@@ -62,6 +62,7 @@ class Archiver:
         self._running: asyncio.Task[None] | None = None
         self._counting: asyncio.Task[None] | None = None
         self._durations_ms = deque([0.0], maxlen=_RECENT_POINTS)
+        self._growth = self._coordinator.growth if self._coordinator else None
         if self._coordinator:
             self._coordinator.find_own_ends = self._find_own_ends
         for replica in self._node.replicas.values():
@@ -146,10 +147,9 @@ class Archiver:
                 await self._node.idling.pause(_POLL_SECONDS)
             await self._wait_for_cells()
             time = read_wall_ms()
-            partitions = self._node.growth.recorded
             if self._node.layout.cell == FIRST_CELL:
                 await self._archive(time)
-            await self._pause_after(time, partitions)
+            await self._pause_after(time)
 
     async def _wait_for_cells(self) -> None:
         """Wait until every cell can take part. It counts as a failure once a restore point is overdue."""
@@ -162,17 +162,20 @@ class Archiver:
         if self._node.layout.cell != FIRST_CELL:
             self._failure = None
 
-    async def _pause_after(self, time: int, partitions: int) -> None:
+    async def _pause_after(self, time: int) -> None:
         pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))
         while self._is_responsible:
             left_ms = time + pause_ms - read_wall_ms()
             if not 0 < left_ms <= pause_ms:
                 return
-            await asyncio.sleep(min(left_ms / 1000, _CELLS_SECONDS if self._coordinator else math.inf))
-            # An added cell begins a new chain, and the time until then cannot be restored.
-            has_grown = self._node.growth.recorded != partitions
-            if self._coordinator and (has_grown or not self._coordinator.has_all_cells()):
+            await asyncio.sleep(min(left_ms / 1000, self._find_check_seconds()))
+            if (self._growth and self._growth.is_due) or (self._coordinator and not self._coordinator.has_all_cells()):
                 return
+
+    def _find_check_seconds(self) -> float:
+        if self._growth and self._growth.is_under_way:
+            return _READY_POLL_SECONDS
+        return _CELLS_SECONDS if self._coordinator else math.inf
 
     async def _keep_counting(self) -> None:
         """Count the running work at each multiple of the interval, even while an upload takes several intervals."""
@@ -196,9 +199,11 @@ class Archiver:
 
     async def _archive(self, time: int) -> None:
         began = monotonic()
+        partitions = self._node.growth.recorded
         self._count(time)
         is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
         is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
+        is_due = is_due or bool(self._growth and self._growth.is_needed)
         with suppress(RequestFailed):
             is_due = is_due or await self._cell.find_unwritten_change() is not None
         if self._coordinator:
@@ -210,6 +215,8 @@ class Archiver:
             if self._failure is None:
                 self._archived_until = time
                 self._durations_ms.append(1000 * (monotonic() - began))
+            if self._growth:
+                self._growth.note_attempt(partitions, monotonic() - began, is_written=self._failure is None)
 
 
 def find_pause_ms(interval_ms: int, duration_ms: float) -> int:

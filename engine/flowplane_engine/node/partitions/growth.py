@@ -26,11 +26,15 @@ class PartitionGrowth:
     Attributes:
         recorded: the highest number of partitions that this node has read in any log, or heard of from another cell.
         is_held: returns whether the views need the growth to wait.
+        ask_archive: returns whether the archive lets it go on. It is called last, when nothing else is in the way.
+        awaits_restore_point: the archive has refused, and writes a restore point first.
     """
 
     def __init__(self, replicas: Mapping[int, Replica], folder: DataFolder, cells: OtherCells) -> None:
         """Create this before any other listener, which may then rely on a layout with every known partition."""
         self.is_held: Callable[[], bool] = lambda: False
+        self.ask_archive: Callable[[], bool] = lambda: True
+        self.awaits_restore_point = False
         self._replicas = replicas
         self._first = replicas.get(FIRST_PARTITION)
         self._folder = folder
@@ -104,6 +108,7 @@ class PartitionGrowth:
             and partition.accepts_commands
             and not partition.is_frozen
             and not self.is_held()
+            and self.ask_archive()
         ):
             # A shortage is checked again with every batch.
             with suppress(Overloaded, CommandFailed):

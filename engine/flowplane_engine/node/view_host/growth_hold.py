@@ -16,6 +16,7 @@ _CHECK_SECONDS: Final = 0.5
 _NO_ACTIVE_VIEW: Final = "The history of cell 1 has not started yet."
 _MONITORS: Final = "A cluster with monitors cannot have several cells. Delete the monitors, or go back to one cell."
 _NO_SETTINGS: Final = "The history of cell {} does not have the cluster's settings yet."
+_NO_RESTORE_POINT: Final = "The cluster writes a restore point first. If this lasts, check the backup store."
 
 
 class GrowthHold:
@@ -33,7 +34,10 @@ class GrowthHold:
         has_monitors = None if self._has_view else False
         if self._applies and (report := self._find_active()):
             has_monitors = report.has_monitors
-        return {"has_monitors": has_monitors, "growth_obstacle": self._find_obstacle()}
+        obstacle = self._find_obstacle()
+        if not obstacle and self._node.growth.awaits_restore_point and self._node.first_replica.partition.is_leading:
+            obstacle = _NO_RESTORE_POINT
+        return {"has_monitors": has_monitors, "growth_obstacle": obstacle}
 
     async def run(self) -> None:
         """Return when all cells are added. The end of an obstacle is no event of any log."""

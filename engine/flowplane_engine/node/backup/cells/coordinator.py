@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.node.backup.cell_archive import CellInterrupted
+from flowplane_engine.node.backup.cells.growth_point import GrowthPoints
 from flowplane_engine.node.backup.cells.joint_attempt import JointAttempt
 from flowplane_engine.node.backup.cells.open_parts import OpenParts
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
@@ -28,6 +30,7 @@ class BackupCoordinator:
 
     Attributes:
         parts: this node's parts of the attempts of all nodes.
+        growth: None without restore points, and outside the first cell.
         find_own_ends: like `find_archived_ends`, but only for this cell.
     """
 
@@ -37,6 +40,9 @@ class BackupCoordinator:
         self.parts = OpenParts(archive)
         self._archive = archive
         self._node = archive.node
+        self.growth: GrowthPoints | None = None
+        if archive.settings.archive_interval_seconds and self._node.layout.cell == FIRST_CELL:
+            self.growth = GrowthPoints(self._node)
         self._closing = BackgroundTasks()
         self._node.cells.serve(_ENDS_TOPIC, self._serve_ends)
 

@@ -1,11 +1,12 @@
 """Several cells go back to any time together, and say when their archive falls behind."""
 
 import json
+from datetime import UTC, datetime
 
 import pytest
 from tests.core.partitions import key_at
 from tests.node.backup.cells.restores import RECEIVE, assert_instances, create_everywhere, restart_all
-from tests.node.backup.store import PATIENT_AT_STOP, find_point, note_time, with_limit
+from tests.node.backup.store import PATIENT_AT_STOP, find_point, finish, note_time, with_limit
 from tests.node.cells.cells import Cells
 from tests.node.process import has_unhandled_failure
 from tests.view.client import ViewClient
@@ -97,6 +98,33 @@ def test_a_change_in_a_further_cell_is_archived_and_no_time_is_lost_between_two_
 
     with Cells(tmp_path / "copy", *prefix.restoring_time(moment)) as copy:
         assert_instances(copy, created)
+
+
+def test_a_growth_waits_for_a_restore_point_and_only_the_time_of_the_addition_is_refused(tmp_path, store, prefix):
+    with Cells(tmp_path, *prefix.options, "--archive-interval", "3600", cells=1, partitions=2) as cluster:
+        cluster.deploy()
+        cluster.set_cells(2)
+        cluster.nodes[0].stop()
+        restarted = note_time()
+        cluster.start(0)
+        cluster.wait_until(lambda: find_point(prefix, restarted))
+        created = create_everywhere(cluster)
+        moment = note_time()
+        with store.frozen():
+            cluster.start(1)
+            first = cluster.nodes[0]
+            cluster.wait_until(lambda: first.status()["growth_obstacle"] or first.status()["open_partitions"] > 2)
+            assert first.status()["open_partitions"] == 2
+        cluster.wait_until_grown()
+        after = cluster.wait_until(lambda: next((it for it in prefix.points() if "cells" in it), None))
+        in_gap = datetime.fromtimestamp((after["archive"]["since"] - 1) / 1000, UTC)
+
+        for node in cluster.nodes.values():
+            assert finish(node, f"/restore?epoch=1&from={prefix.name}@{in_gap:%FT%T.%fZ}") == "time_not_archived"
+        restart_all(cluster, *prefix.restoring_time(moment))
+
+        cluster.wait_until_grown()
+        assert_instances(cluster, created)
 
 
 def test_cells_that_stop_together_archive_the_rest(tmp_path, prefix):
