@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from tests.core.partitions import key_at
 from tests.languages.bpmn.build import catch, end, message, process, receive_task, service_task, start
 from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
@@ -92,3 +93,24 @@ def test_a_source_reads_each_record_once_for_the_instances_of_all_cells(cluster,
         kafka.send(topic, *(json.dumps({"order": f"o-{cell}"}).encode() for cell in (1, 2)))
         cluster.wait_for_jobs("bill", keys)
     assert read_stored(cluster.nodes[1], "sources") == []
+
+
+def test_a_source_skips_nothing_while_another_cell_is_down(cluster, first, kafka):
+    first.deploy(
+        process(start(), receive_task("wait", message("due", "=order")), service_task("remind"), process_id="late")
+    )
+    # The first message waits for its instance's cell, and the others for the cell of their keys.
+    places = {key_at(1, 2): 2, key_at(2, 2): 1, key_at(2, 2, skip=1): 2}
+    keys = {int(first.start_in(cell, "late", order=order)) for order, cell in places.items()}
+    topic = kafka.create_topic(1)
+    with SourceClient(cluster.nodes[0], kafka) as client:
+        source = client.add(topic, message={"name": "due", "correlation_key": "data.order"})
+        client.wait_for(source, state="current")
+        cluster.kill_cell(2)
+        kafka.send(topic, *(json.dumps({"order": order}).encode() for order in places))
+        client.wait_for(source, state="failing", skipped_count=0)
+
+        restart_cell(cluster, 2)
+
+        client.wait_for(source, state="current", pending_count=0, taken_count=len(places), skipped_count=0)
+        cluster.wait_for_jobs("remind", keys)
