@@ -95,7 +95,9 @@ CAMUNDA7_SAMPLES = (
     ),
     Sample(
         "python7", "Python (Camunda 7)", (SampleFile("greet_camunda7.py"),),
-        "python3 -m venv .venv && . .venv/bin/activate\npip install 'camunda-external-task-client-python3==4.5.*'",
+        # The client imports pydantic, but does not declare it.
+        "python3 -m venv .venv && . .venv/bin/activate\n"
+        "pip install 'camunda-external-task-client-python3==4.5.*' 'pydantic==2.*'",
         "python greet_camunda7.py",
         needs_rest=True, prepare=_DEPLOY_AND_START,
     ),
