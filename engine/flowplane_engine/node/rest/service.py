@@ -35,7 +35,7 @@ from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPAR
 from flowplane_engine.protocol.earlier_releases import COMMON_PARAMETERS
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.routes.declaration import Route
-from flowplane_engine.protocol.routes.dialects import REST_PREFIX, Dialect
+from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, REST_PREFIX, Dialect
 from flowplane_engine.protocol.routes.table import KEY_PATTERN, Match, RouteTable
 
 if TYPE_CHECKING:
@@ -105,7 +105,8 @@ class RestService:
         """Accept a request by its head, or raise `Refused`."""
         path = Dialect.REST.read_path(head.target)
         if not path:
-            raise Refused(f"This address speaks gRPC, and REST below {REST_PREFIX}/.", HTTPStatus.NOT_FOUND)
+            places = f"REST below {REST_PREFIX}/, and Camunda 7's REST API below {CAMUNDA7_PREFIX}/"
+            raise Refused(f"This address speaks gRPC, {places}.", HTTPStatus.NOT_FOUND)
         scopes = None
         if not self._public_paths.fullmatch(path):
             scopes = check_access(head, self._authorize)

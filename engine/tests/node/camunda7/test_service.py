@@ -28,6 +28,12 @@ def with_scopes(issuer, *scopes):
     return {"authorization": f"Bearer {token}"}
 
 
+def test_an_address_without_the_prefix_names_it(ours):
+    response = ours.http.post(ours.url.replace("/engine-rest", "/external-task/fetchAndLock"))
+    assert response.status_code == 404
+    assert "/engine-rest" in response.json()["detail"]
+
+
 def test_each_operation_of_camunda7_is_served_or_gets_501(ours):
     served = {fill(route.name) for route in load_table().routes}
     assert served <= set(map(fill, OPERATIONS))
