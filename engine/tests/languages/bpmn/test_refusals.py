@@ -165,8 +165,15 @@ def test_flows_to_unsupported_elements_are_not_reported():
         (catch("x", compensation()), "The intermediate catch event 'x' cannot have a compensation event."),
         (catch("x", signal("")), "The intermediate catch event 'x' has a signal without a name."),
         (catch("x", timer()), "The intermediate catch event 'x' has a timer without a time."),
-        (catch("x", timer("soon")), "The intermediate catch event 'x' has the timer 'soon', which is not a duration."),
-        (catch("x", timer(date="2030")), "The intermediate catch event 'x' has the timer '2030', which is not a date."),
+        (
+            catch("x", timer("soon")),
+            "The intermediate catch event 'x' has the timer 'soon', which is not a duration: write one such as PT5M.",
+        ),
+        (
+            catch("x", timer(date="2030")),
+            "The intermediate catch event 'x' has the timer '2030', which is not a date: "
+            "write one such as 2030-01-31T09:00:00Z.",
+        ),
         (
             catch("x", timer(cycle="R3/PT1H")),
             "The intermediate catch event 'x' has a time cycle, but can happen only once: use a duration or a date.",
@@ -263,7 +270,7 @@ def test_invalid_connections_are_refused(path, problem):
 
 @pytest.mark.parametrize("cycle", ["R0/PT1H", "R/PT0S", "R/2030-01-01T00:00:00Z", "R3/soon/PT1H", "PT1H", "R/"])
 def test_a_cycle_must_be_able_to_repeat(cycle):
-    expected = f"The start event 'start' has the timer {cycle!r}, which is not a cycle."
+    expected = f"The start event 'start' has the timer {cycle!r}, which is not a cycle: write one such as R3/PT10M."
     assert problems(process(start("start", timer(cycle=cycle)))) == [expected]
 
 

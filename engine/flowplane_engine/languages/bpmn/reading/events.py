@@ -40,6 +40,11 @@ _NOT_YET_SUPPORTED = {
     "eventDefinitionRef": "an event that is defined outside the process",
 }
 _TIMER_KINDS = {"timeDate": TimerKind.DATE, "timeDuration": TimerKind.DURATION, "timeCycle": TimerKind.CYCLE}
+_TIMER_EXAMPLES = {
+    TimerKind.DATE: "2030-01-31T09:00:00Z",
+    TimerKind.DURATION: "PT5M",
+    TimerKind.CYCLE: "R3/PT10M",
+}
 
 
 def event_kind(xml: XmlElement) -> str:
@@ -217,5 +222,5 @@ def _check_timer(kind: TimerKind, text: str, is_camunda7: bool) -> str:
     except (ValueError, OverflowError):
         if kind is TimerKind.CYCLE and is_cron(text):
             return "which never matches, or is no supported cron expression (second minute hour day month weekday)"
-        return f"which is not a {kind.value}"
+        return f"which is not a {kind.value}: write one such as {_TIMER_EXAMPLES[kind]}"
     return ""
