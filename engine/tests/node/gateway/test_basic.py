@@ -166,6 +166,14 @@ def test_failures_are_bounded_but_a_known_secret_still_gets_a_token(node, endpoi
     assert node.ask("wrong 29").status == 401
 
 
+@pytest.mark.parametrize(("wrong", "right"), [("admin", "r" * 44), ("w" * 44, "short")])
+def test_short_and_long_secrets_do_not_lock_each_other_out(node, endpoint, wrong, right):
+    responses = node.ask_all([basic(f"{wrong}{it}") for it in range(21)])
+    assert [it.status for it in responses] == [401] * 20 + [429]
+    endpoint.secret = right
+    assert node.ask(right).status == 200
+
+
 @pytest.mark.parametrize("header", ["", "Basic", "Basic !", "Basic ä", "Basic /w==", basic(""), "Digest a"])
 def test_a_missing_or_broken_header_gets_a_challenge(node, endpoint, header):
     (response,) = node.ask_all([header])

@@ -29,6 +29,8 @@ logger = logging.getLogger(__name__)
 FAILURE_SECONDS: Final = 10
 # With this many exchanges that have just failed or are in progress, only secrets that were valid before get another.
 MAX_ATTEMPTS: Final = 20
+# Scanners try short passwords. These have a limit of their own, so that they keep out no generated secret.
+_MIN_GENERATED_LENGTH: Final = 32
 _TIMEOUT_SECONDS: Final = 10.0
 _RETRY_LATER: Final = (("retry-after", str(FAILURE_SECONDS)),)
 _WRONG: Final = "The user and password are not the client id and secret of an active credential of this cluster."
@@ -51,6 +53,19 @@ class _Failure(NamedTuple):
         return Refused(self.detail, self.status, headers=self.headers)
 
 
+class _Attempts:
+    """The exchanges that share a limit: those in progress and those that have just failed, by their digests."""
+
+    def __init__(self) -> None:
+        self.running: dict[str, asyncio.Task[str | _Failure]] = {}
+        self.failures: dict[str, _Failure] = {}
+
+    def find_failure(self, digest: str) -> _Failure | None:
+        now = monotonic()
+        self.failures = {key: failure for key, failure in self.failures.items() if failure.until > now}
+        return self.failures.get(digest)
+
+
 class TokenExchange:
     """Turns credentials, which are `ID:SECRET`, into the authorization header of a verified token."""
 
@@ -64,8 +79,8 @@ class TokenExchange:
         self._audience = re.sub("/[0-9]+$", "", audience)
         self._verifier = verifier
         self._tokens = tokens
-        self._running: dict[str, asyncio.Task[str | _Failure]] = {}
-        self._failures: dict[str, _Failure] = {}
+        self._short_attempts = _Attempts()
+        self._long_attempts = _Attempts()
 
     def find(self, credentials: str) -> str | None:
         """Return the header of a kept token that is still valid, and renew it in the background if that is due."""
@@ -77,7 +92,7 @@ class TokenExchange:
             self._verifier.authorize(header)
         except Refused:
             return None
-        if kept.renew_ms <= read_wall_ms() and self._find_failure(kept.digest) is None:
+        if kept.renew_ms <= read_wall_ms() and self._choose_attempts(credentials).find_failure(kept.digest) is None:
             self._start(kept.digest, credentials)
         return header
 
@@ -86,27 +101,30 @@ class TokenExchange:
         if not self._url.netloc:
             raise refuse_password("This engine takes no passwords, because it runs without --token-url. Send a token.")
         digest = hash_credentials(credentials)
-        if failure := self._find_failure(digest):
+        attempts = self._choose_attempts(credentials)
+        if failure := attempts.find_failure(digest):
             raise failure.refuse()
-        is_new = digest not in self._tokens.by_digest and digest not in self._running
-        if is_new and len(self._failures) + len(self._running) >= MAX_ATTEMPTS:
+        is_new = digest not in self._tokens.by_digest and digest not in attempts.running
+        if is_new and len(attempts.failures) + len(attempts.running) >= MAX_ATTEMPTS:
             raise Refused(_TOO_MANY, HTTPStatus.TOO_MANY_REQUESTS, headers=_RETRY_LATER)
         result = await asyncio.shield(self._start(digest, credentials))
         if isinstance(result, _Failure):
             raise result.refuse()
         return result
 
-    def _find_failure(self, digest: str) -> _Failure | None:
-        now = monotonic()
-        self._failures = {key: failure for key, failure in self._failures.items() if failure.until > now}
-        return self._failures.get(digest)
+    def _choose_attempts(self, credentials: str) -> _Attempts:
+        if len(credentials.partition(":")[2]) < _MIN_GENERATED_LENGTH:
+            return self._short_attempts
+        return self._long_attempts
 
     def _start(self, digest: str, credentials: str) -> asyncio.Task[str | _Failure]:
-        if digest not in self._running:
-            self._running[digest] = asyncio.create_task(self._exchange(digest, credentials))
-        return self._running[digest]
+        running = self._choose_attempts(credentials).running
+        if digest not in running:
+            running[digest] = asyncio.create_task(self._exchange(digest, credentials))
+        return running[digest]
 
     async def _exchange(self, digest: str, credentials: str) -> str | _Failure:
+        attempts = self._choose_attempts(credentials)
         try:
             answer = await self._request(credentials)
             header = f"Bearer {answer.access_token}"
@@ -115,10 +133,10 @@ class TokenExchange:
             return header
         except Refused as refusal:
             failure = _Failure(monotonic() + FAILURE_SECONDS, refusal.detail, refusal.status, refusal.headers)
-            self._failures[digest] = failure
+            attempts.failures[digest] = failure
             return failure
         finally:
-            del self._running[digest]
+            del attempts.running[digest]
 
     async def _request(self, credentials: str) -> _Answer:
         client_id, _, secret = credentials.partition(":")
