@@ -55,6 +55,16 @@ def test_a_condition_must_be_juel(condition):
     assert [error["element_id"] for error in file["errors"]] == ["start-a"]
 
 
+def test_a_task_with_a_loop_marker_runs_once_with_a_warning():
+    marker = tag("standardLoopCharacteristics", tag("loopCondition", "${true}"))
+    scenario = Camunda7(line(external("a", marker), external("b")))
+    (warning,) = scenario.deployed[0].warnings
+    assert warning[:2] == ("a", "IGNORED_SETTING")
+    scenario.start()
+    scenario.complete("a")
+    assert scenario.jobs() == ["b"]
+
+
 def test_all_problems_of_all_files_are_reported_at_once():
     many = line(*(node("serviceTask", f"task{number}", tag("c:connector")) for number in range(60)))
     files = {"a.bpmn": many, "b.bpmn": many} | {f"{number}.cmmn": b"<definitions/>" for number in range(98)}

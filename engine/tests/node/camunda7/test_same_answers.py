@@ -367,3 +367,14 @@ def test_a_local_variable_does_not_catch_a_result_of_the_same_name(api, name):
     assert api.report(task, "complete", variables=values(total=1), localVariables=values(total=2)) == 204
 
     assert api.variables(instance) == {"total": typed("Integer", 1)}
+
+
+def test_a_task_with_a_loop_marker_runs_once(api, name):
+    marker = '<standardLoopCharacteristics loopMaximum="3"/>'
+    api.deploy(model(name, step("userTask", "looping", content=marker), REVIEW))
+    instance = api.start(name)
+    (task,) = api.ids("task", processInstanceId=instance)
+
+    api.post(f"task/{task}/complete")
+
+    assert [it["taskDefinitionKey"] for it in api.get("task", processInstanceId=instance)] == ["review"]

@@ -136,6 +136,8 @@ class SettingsCheck:
         kind = document.kind(xml)
         if kind in _REFUSED_STANDARD:
             self._source.problems.add(owner, _REFUSED_STANDARD[kind])
+        elif kind == "standardLoopCharacteristics":
+            self._warn(owner, "has a loop marker, but runs once, as it does in Camunda 7: repeat it with a gateway")
         elif kind in _IGNORED_STANDARD:
             self._warn(owner, f"has BPMN's {kind}, which is ignored, as it is in Camunda 7")
         elif kind in ("condition", "conditionExpression") and xml.get("language", "juel").lower() != "juel":

@@ -137,7 +137,7 @@ def _read_refused(draft: Draft, xml: XmlElement, kind: str, scope: Element, dept
 def _read_element(draft: Draft, xml: XmlElement, kind: str, scope: Element, depth: int) -> None:
     element = draft.add(xml, BEHAVIORS[kind], scope)
     _check_settings(draft, xml)
-    if document.child(xml, "standardLoopCharacteristics") is not None:
+    if document.child(xml, "standardLoopCharacteristics") is not None and not draft.source.is_camunda7:
         draft.problems.add(xml, "repeats as a standard loop, which is not supported yet: use multi-instance instead")
     characteristics = document.child(xml, "multiInstanceLoopCharacteristics")
     if characteristics is not None and kind in ACTIVITIES:
