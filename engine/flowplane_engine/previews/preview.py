@@ -86,6 +86,7 @@ class Previewer:
                 self._models += [(name, it) for it in read_models(name, content, deployed_forms, self._choice)]
             except ModelError as error:
                 self._add_errors(name, error.element_ids)
+                self.warn(name, error.warnings)
                 self._files[name]["models"] += islice(_list_invalid_processes(content), _MAX_DIAGRAMS)
         self._tags = {name: tag for _, model in self._models for name, tag in _read_tags(model).items()}
 

@@ -64,10 +64,12 @@ def read_processes(root: XmlElement, xml: bytes, *, is_camunda7: bool = False) -
     for draft in drafts:
         check_graph(draft)
         check_joins(draft)
+    warnings: list[ModelWarning] = []
     if is_camunda7:
+        warnings = [warning for draft in drafts for warning in draft.process.warnings]
         for definition in document.children(root, "message", "signal", "error", "escalation"):
             SettingsCheck(source, definition).run()
-    source.problems.check()
+    source.problems.check(warnings)
     check_surroundings(source, executable)
     drafts[-1].process.warnings += source.warnings.take()
     return [draft.process for draft in drafts]

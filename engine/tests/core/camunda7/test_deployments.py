@@ -55,6 +55,13 @@ def test_a_condition_must_be_juel(condition):
     assert [error["element_id"] for error in file["errors"]] == ["start-a"]
 
 
+def test_a_refused_file_still_names_the_workers_that_it_needs():
+    delegate = node("serviceTask", "charge", c_class="a.Charge")
+    (file,) = report({"a.bpmn": line(delegate, REFUSED["calls a bean"])})
+    assert [error["element_id"] for error in file["errors"]] == ["it"]
+    assert [(warning["element_id"], warning["code"]) for warning in file["warnings"]] == [("charge", "NEEDS_WORKER")]
+
+
 def test_a_task_with_a_loop_marker_runs_once_with_a_warning():
     marker = tag("standardLoopCharacteristics", tag("loopCondition", "${true}"))
     scenario = Camunda7(line(external("a", marker), external("b")))

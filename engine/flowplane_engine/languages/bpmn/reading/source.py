@@ -90,6 +90,7 @@ class Source:
         expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=_UNSUPPORTED_JUEL)
         if expression.error:
             self.problems.add(owner, f"has {purpose} that cannot run: {expression.error}")
-        for name in sorted(expression.objects):
-            self.juel_objects.setdefault(name, owner)
+        else:
+            for name in sorted(expression.objects):
+                self.juel_objects.setdefault(name, owner)
         return expression
