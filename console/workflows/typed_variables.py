@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import Any, NoReturn
 
 from django import forms
@@ -63,6 +64,16 @@ def write_variables(document: str) -> str:
     if any(is_misread(value, as_fraction=True) for _, value in pairs):
         return document
     return "".join(f"{name} = {value}\n" for name, value in pairs)
+
+
+def refuse_ambiguous_json(text: str) -> None:
+    """Raise `ValidationError` if a field's one JSON value could mean two things. The caller checks its syntax."""
+    refuse_misread_fraction(text)
+    # The usual advice, to add quotes, would turn this number into a text.
+    if _LOCAL_NUMBER.fullmatch(text) and not _NUMBER.fullmatch(text):
+        _refuse("Write the number like 1234.5, or put a text in double quotes.")
+    with suppress(json.JSONDecodeError, RecursionError):
+        json.loads(text, parse_int=str, object_pairs_hook=_refuse_repeats)
 
 
 def _write_name(name: str) -> str:

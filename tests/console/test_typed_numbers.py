@@ -15,6 +15,7 @@ from billing.admin.fields import AmountField
 from console.times import UnreadableTime, parse_time
 from console.workflows.instances.filters import InstanceFilterForm
 from console.workflows.integrations.export_forms import TracesForm
+from console.workflows.modelling.cluster_variables import ClusterVariableForm
 from console.workflows.repairs.repair_forms import RetryForm
 from console.workflows.typed_variables import VariablesField, read_variables, write_variables
 from tenants.typed_numbers import NumberLocaleMiddleware, WholeNumberField
@@ -61,9 +62,17 @@ def test_what_a_page_fills_in_is_read_back(languages):
     assert read_in(languages, read_back) == '{"a":1.135}'
 
 
-def test_a_filter_and_a_repair_refuse_german_thousands():
+def test_a_filter_refuses_german_thousands():
     assert "1234 or 1.2340" in read_in(GERMAN, lambda: InstanceFilterForm(QueryDict("variable=a>1.234"), ()).problem)
-    assert "1500 or 1.50" in read_in(GERMAN, lambda: RetryForm({"name": "a", "value": "1.500"}).errors["value"][0])
+
+
+@pytest.mark.parametrize("form", [RetryForm, ClusterVariableForm])
+@pytest.mark.parametrize(
+    ("text", "advice"),
+    [("1.500", "1500 or 1.50"), ("12,5", "like 1234.5"), ("1.234,50", "like 1234.5"), ('{"a":1,"a":2}', "twice")],
+)
+def test_a_json_value_with_two_readings_is_refused_with_advice(form, text, advice):
+    assert advice in read_in(GERMAN, lambda: str(form({"name": "a", "value": text}).errors.get("value")))
 
 
 def test_the_operator_site_has_no_number_input_of_the_browser():

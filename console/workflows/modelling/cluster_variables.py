@@ -13,6 +13,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.typed_variables import refuse_ambiguous_json
 from provisioning.workflows.contract import max_length
 from tenants.roles import Permission
 
@@ -30,6 +31,7 @@ class ClusterVariableForm(forms.Form):
     value = forms.CharField(
         max_length=max_length("ClusterVariableInput", "value"),
         help_text='Write JSON, such as "https://api.example.com" with its quotes, 500, true or {"retries": 3}.',
+        validators=[refuse_ambiguous_json],
         widget=forms.Textarea(attrs={"rows": 6, "class": "mono", "spellcheck": "false"}),
     )
     expected_version = forms.CharField(widget=forms.HiddenInput)

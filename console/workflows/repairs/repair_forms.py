@@ -10,9 +10,10 @@ from django import forms
 from django.http import QueryDict
 
 from console.workflows.page import Json
+from console.workflows.typed_variables import refuse_ambiguous_json
 from console.workflows.values import InexactNumber, parse_value
 from provisioning.workflows.contract import members_of
-from tenants.typed_numbers import WholeNumberField, refuse_misread_fraction
+from tenants.typed_numbers import WholeNumberField
 
 _CODE = {"class": "mono", "autocomplete": "off", "spellcheck": "false"}
 _NAME = {**_CODE, "list": "variable-names"}
@@ -101,7 +102,7 @@ class VariableForm(RepairForm):
     def clean_value(self) -> str:
         """Refuse a number that the person may mean otherwise, and an expression that the engine cannot evaluate."""
         text: str = self.cleaned_data["value"]
-        refuse_misread_fraction(text)
+        refuse_ambiguous_json(text)
         if text.startswith("=") and not self._takes_expressions:
             raise forms.ValidationError("An expression needs the engine 1.8.0. Upgrade the cluster, or enter JSON.")
         return text
