@@ -18,6 +18,11 @@ from tenants.roles import Permission
 
 _MEMBERS = members_of("JobLimitInput")
 _NO_JOBS = dict.fromkeys(("ready_count", "activated_count", "retrying_count", "blocked_count"), 0)
+# It does not name the type, because a message waits in the session or a cookie, and a job type is workflow data.
+_UNKNOWN_TYPE = (
+    "The job limit was saved, but no open job and no recent worker has this job type. "
+    "Check its spelling: the limit holds only for jobs with exactly this type."
+)
 
 
 class JobLimitForm(forms.Form):
@@ -27,7 +32,7 @@ class JobLimitForm(forms.Form):
         label="Job type",
         max_length=max_length("JobLimitInput", "type"),
         help_text="Write it exactly as the model does.",
-        widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
+        widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false", "list": "job-types"}),
     )
     concurrent_jobs = CountField(
         _MEMBERS["concurrent_jobs"],
@@ -73,13 +78,19 @@ def edit(page: ViewPage) -> HttpResponse:
         return redirect(page.url("jobs"))
     form = JobLimitForm(request.POST if request.method == "POST" else None, initial=stored or {"type": job_type})
     form.fields["type"].disabled = bool(job_type)
+    known = page.query_part("job-types")
+    types = [it["type"] for it in known["items"]]
     if form.is_valid():
+        # The field strips spaces, which may belong to a type that came from a link.
+        job_type = job_type or form.cleaned_data["type"]
         try:
-            # The field strips spaces, which may belong to a type that came from a link.
-            page.change("set_job_limit", body=form.cleaned_data | {"type": job_type or form.cleaned_data["type"]})
+            page.change("set_job_limit", body=form.cleaned_data | {"type": job_type})
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
-            messages.success(request, "The job limit was saved.")
+            if job_type in types or "problem" in known:
+                messages.success(request, "The job limit was saved.")
+            else:
+                messages.warning(request, _UNKNOWN_TYPE)
             return redirect(page.url("jobs"))
-    return page.render("job_limit", {"form": form, "stored": stored}, status_of(form))
+    return page.render("job_limit", {"form": form, "stored": stored, "types": types}, status_of(form))

@@ -29,7 +29,9 @@ def test_a_member_limits_a_job_type_and_sees_the_jobs_wait(view, view_engine, br
     client = browser(bob)
     url = f"{view}/job-limit?type=fragile"
     assert "A limit needs a number" in client.post(url).text
-    assert "1 at once" in client.post(url, {"concurrent_jobs": "1"}, follow=True).text
+    saved = client.post(url, {"concurrent_jobs": "1"}, follow=True).text
+    assert "1 at once" in saved
+    assert "Check its spelling" in saved
     view_engine.deploy("fragile")
     for _ in range(3):
         view_engine.start("fragile")
@@ -41,6 +43,8 @@ def test_a_member_limits_a_job_type_and_sees_the_jobs_wait(view, view_engine, br
         what="The jobs",
     )
     assert "Waits for the job limit of “fragile”" in text_of(client, f"{view}/instances")
+    assert '<option value="fragile">' in client.get(f"{view}/job-limit").text
+    assert "The job limit was saved." in client.post(url, {"concurrent_jobs": "1"}, follow=True).text
 
     client.post(url, {"remove": "yes"})
 
