@@ -56,11 +56,14 @@ def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, 
     fields = {"target_ms": "2 days", "warning_percent": "80", "split_variable": "land"}
     for wrong in ({"target_ms": "1.500 h"}, {"target_ms": "0 s"}, {"split_variable": "a..b"}):
         assert user.post(form, fields | wrong).status_code in (400, 422)
+    misspelt = user.post(form, fields | {"split_variable": "Land"}, follow=True)
+    assert "Check the name" in misspelt.text
     assert user.post(form, fields).status_code == 302
     assert 'value="2 d"' in text_of(user, form)
     shown = user.get(f"{view}/performance/{process}").content.decode()
     assert '<dd id="met">100 %' in shown
     assert "=1+1&lt;script&gt;" in shown
+    assert "Check the name" not in shown
     assert "Median in version 1" in text_of(user, f"{view}/performance/{process}?version=2&compare=1")
 
     rest = f"/api/v1{view}/processes/{process}/performance"
