@@ -53,6 +53,7 @@ TABLES = {
         "Started (UTC)": "started_at",
         "Ended (UTC)": "ended_at",
         "Duration (ms)": "duration_ms",
+        "Age (ms)": "age_ms",
         "Link": "link",
     },
 }
@@ -86,8 +87,11 @@ def _list_rows(answer: Json, table: str) -> Iterator[Json]:
         yield from answer["versions"]
         return
     for figures in filter(None, (answer, answer["compared"])):
-        for member in {"time": ["slots"], "slowest": ["slowest", "oldest"]}.get(table, [table]):
-            yield from ({"version": figures["summary"]["version"], **row} for row in figures[member])
+        rows = figures["slots" if table == "time" else table]
+        yield from ({"version": figures["summary"]["version"], **row} for row in rows)
+        if table == "slowest":
+            # In one column, a spreadsheet would count the age of a running instance as a duration.
+            yield from (row | {"duration_ms": None, "age_ms": row["duration_ms"]} for row in figures["oldest"])
 
 
 def _format(cluster: ClusterDetail, row: Json, member: str) -> Cell:
@@ -96,7 +100,7 @@ def _format(cluster: ClusterDetail, row: Json, member: str) -> Cell:
     if (value := row.get(member)) is None:
         return {"version": "All", "value": "(other values)"}.get(member, "")
     if member == "value":
-        return to_cell({"value": value, "is_cut_off": False})
+        return "(not set)" if value == "null" else to_cell({"value": value, "is_cut_off": False})
     if member.endswith("_at"):
         return format_sheet_time(value)
     return str(value)

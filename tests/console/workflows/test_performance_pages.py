@@ -118,3 +118,15 @@ def test_lists_and_their_files_go_by_duration(browser, api, alice, view, shop):
     took = datetime.fromisoformat(row["Ended"]) - datetime.fromisoformat(row["Started"])
     assert timedelta(milliseconds=int(row["Duration (ms)"])) == took
     assert (newest["Duration (ms)"], newest["Age (ms)"].isdigit()) == ("", True)
+
+
+def test_a_file_tells_an_age_from_a_duration_and_names_a_missing_value(api, alice, view, shop):
+    rest = f"/api/v1{view}/processes/{shop[0]}/performance"
+    assert api(alice).put(f"{rest}-settings", {"split_variable": "missing"}, format="json").status_code == 200
+
+    slowest = read_download(api(alice).get(f"{rest}.csv?table=slowest"))
+    split = read_download(api(alice).get(f"{rest}.csv?table=split"))
+
+    assert [it["Duration (ms)"].isdigit() for it in slowest] == [True, True, False]
+    assert [it["Age (ms)"].isdigit() for it in slowest] == [False, False, True]
+    assert [it["Value"] for it in split] == ["(not set)"]
