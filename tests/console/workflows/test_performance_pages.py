@@ -130,3 +130,21 @@ def test_a_file_tells_an_age_from_a_duration_and_names_a_missing_value(api, alic
     assert [it["Duration (ms)"].isdigit() for it in slowest] == [True, True, False]
     assert [it["Age (ms)"].isdigit() for it in slowest] == [False, False, True]
     assert [it["Value"] for it in split] == ["(not set)"]
+
+
+def test_a_missed_target_is_at_no_step_and_leads_to_the_performance_page(browser, api, alice, view, shop):
+    process = shop[0]
+    user = browser(alice)
+    settings = f"/api/v1{view}/processes/{process}/performance-settings"
+    api(alice).put(settings, {"target_ms": 1000}, format="json")
+
+    def find_problem():
+        shown = user.get(f"{view}/attention?process={process}&reason=target_time").text
+        return shown if "The target time is missed" in shown else None
+
+    shown = wait_for(find_problem, seconds=120, what="The problem")
+    # Other tests share this engine, and its problems.
+    api(alice).put(settings, {}, format="json")
+    (heading,) = re.findall(r"<h2><a .*?</h2>", shown)
+    assert 'class="to"' not in heading
+    assert f'/performance/{process}">Show performance' in shown
