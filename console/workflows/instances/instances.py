@@ -154,6 +154,7 @@ def _render_list(page: ViewPage, template: str, context: Json, form: InstanceFil
         context |= {
             "shows_business_keys": shows_business_keys(page),
             "variable_names": names,
+            "step_name": _find_step_name(context["instances"]["items"], form.query.get("element")),
             "columns": {name: find_other_spelling(name, names) for name in columns}.items(),
             "decoder_endpoint": endpoint,
             "suggestions": [] if context["instances"]["items"] else suggest_filters(page, form, names),
@@ -162,6 +163,12 @@ def _render_list(page: ViewPage, template: str, context: Json, form: InstanceFil
     if endpoint:
         allow_connection(response, endpoint)
     return response
+
+
+def _find_step_name(instances: list[Json], element_id: str | None) -> str:
+    """Return "" if no listed token is at that step."""
+    tokens = (token for instance in instances for token in instance["tokens"])
+    return next((token["element_name"] for token in tokens if token["element_id"] == element_id), "")
 
 
 def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]) -> Json:

@@ -148,3 +148,10 @@ def test_a_missed_target_is_at_no_step_and_leads_to_the_performance_page(browser
     (heading,) = re.findall(r"<h2><a .*?</h2>", shown)
     assert 'class="to"' not in heading
     assert f'/performance/{process}">Show performance' in shown
+
+
+def test_the_link_to_a_steps_instances_calls_the_step_by_its_name(browser, alice, view, view_engine):
+    view_engine.add_task("Approve")
+    user = browser(alice)
+    (step,) = (it for it in user.get(f"{view}/performance/approvals").context["steps"] if it["open_count"])
+    assert "At Approve</label>" in user.get(step["url"]).text
