@@ -29,6 +29,11 @@ _HOLD_POLLS = """() => {
   document.addEventListener("htmx:confirm", drop);
   window.releasePolls = () => document.removeEventListener("htmx:confirm", drop);
 }"""
+# A filter's menu lists the user's own names, which can be longer than any of the tests'.
+_ADD_LONG_OPTIONS = """() => document.querySelectorAll(".filters > select").forEach((menu) => {
+  menu.add(Object.assign(new Option("A long name ".repeat(10)), { className: "long-option" }));
+})"""
+_REMOVE_LONG_OPTIONS = "document.querySelectorAll('.long-option').forEach((it) => it.remove())"
 # A form's frame has no origin.
 _ALLOW_FRAMES = "axe.configure({ allowedOrigins: ['<unsafe_all_origins>'] })"
 _ID = re.compile(r"(?<=/invitations/).+|(?<=/manual/).+|(?<=/confirm-email/).+|[0-9a-f-]{36}|(?<=/)\d+(?=/|$)")
@@ -54,6 +59,7 @@ class PageChecker:
         kind = kind_of(page.url)
         self.checked.add(kind)
         page.evaluate(_HOLD_POLLS)
+        page.evaluate(_ADD_LONG_OPTIONS)
         for frame in page.frames:
             if frame.evaluate("!window.axe"):
                 # The content security policy would refuse a script element.
@@ -64,6 +70,7 @@ class PageChecker:
                 page.emulate_media(color_scheme=scheme)
                 found += page.evaluate(_RUN_AXE)
             self.findings += [f"{kind} at {size[0]} px: {finding}" for finding in found]
+        page.evaluate(_REMOVE_LONG_OPTIONS)
         page.evaluate("releasePolls()")
 
     def crawl(self, *paths: str, follows: Callable[[str], bool] = lambda _link: True) -> None:
