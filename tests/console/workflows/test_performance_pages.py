@@ -145,7 +145,7 @@ def test_a_missed_target_is_at_no_step_and_leads_to_the_performance_page(browser
     shown = wait_for(find_problem, seconds=120, what="The problem")
     # Other tests share this engine, and its problems.
     api(alice).put(settings, {}, format="json")
-    (heading,) = re.findall(r"<h2><a .*?</h2>", shown)
+    (heading,) = re.findall(r"<h2><a .*?</h2>", shown, re.DOTALL)
     assert 'class="to"' not in heading
     assert f'/performance/{process}">Show performance' in shown
 
