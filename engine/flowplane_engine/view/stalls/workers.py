@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 
 # A new process is often deployed before its workers.
 _FIRST_WORKER_MS: Final = 15 * MINUTE
+# A daily worker has returned by then, even after a change to winter time.
+_SECOND_VISIT_MS: Final = 26 * HOUR
 _MAX_PERIODS: Final = 2000
 _READY: Final = f"""
 SELECT w.name, s.process_id, s.element_id, min(w.since) FROM (
@@ -136,7 +138,8 @@ def _is_absence_unusual(periods: list[tuple[int, int]], now: int, gaps: list[Gap
         return False
     if not absences:
         # After a short visit, it may be a worker that comes by a schedule.
-        return now - gone_at > MIN_WAIT_MS * 2 and gone_at - periods[0][0] > now - gone_at
+        is_overdue = gone_at - periods[0][0] > now - gone_at or now - gone_at > _SECOND_VISIT_MS
+        return now - gone_at > MIN_WAIT_MS * 2 and is_overdue
     calendar = Calendar.learn(
         (time for since, until in periods for time in (*range(since, until, HOUR), until)), now, gaps
     )

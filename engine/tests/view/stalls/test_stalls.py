@@ -37,6 +37,16 @@ def test_a_worker_that_has_left_is_missed_until_it_returns():
     assert scenario.stalls() == []
 
 
+def test_a_worker_that_came_only_once_is_missed_when_a_daily_one_would_have_returned():
+    scenario = ViewScenario(PAYMENT)
+    scenario.see_worker("pay", seconds=1)
+    scenario.start()
+    scenario.wait(24 * 3600)
+    assert scenario.stalls() == []
+    scenario.wait(3 * 3600)
+    assert scenario.stalls() == [("no_worker", "pay", 1)]
+
+
 def test_a_connector_without_a_worker_is_reported_at_once():
     scenario = ViewScenario(process(start(), service_task("tell", "io.camunda:slack:1"), end()))
     scenario.start()
