@@ -107,6 +107,8 @@ def list_unsupported(xml: XmlElement) -> Iterator[str]:
         target, text = document.attribute(mapping, "target"), document.attribute(mapping, "source")
         if target == "authentication.type" and text[:1] not in ("", "=") and text not in REST_AUTHENTICATIONS:
             faults.append(f"has the unknown authentication {text[:100]!r}")
+        if target == "url" and not text.strip():
+            faults.append("has no URL")
         if DOCUMENT_FUNCTION in text:
             faults.append(f"uses {DOCUMENT_FUNCTION}, which this engine lacks")
         if target.startswith("clientTls") and text:

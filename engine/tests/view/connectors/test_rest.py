@@ -108,6 +108,7 @@ def test_what_cannot_work_is_an_incident_without_a_further_call(client, server):
     unknown = rest_task(server.url, authentication("ntlm"), 3)
     assert "unknown authentication 'ntlm'" in str(client.list_warnings(process(start(), unknown)))
     assert "authentication.type" in client.fail(unknown)
+    assert "because it has no URL" in str(client.list_warnings(process(start(), rest_task("", None, 3))))
     assert "cannot be read" in client.fail(rest_task(server.url, None, 3, resultExpression="={"))
     server.planned["/"] = [(200, {"content-encoding": "gzip"}, gzip.compress(bytes(2 * MAX_RESPONSE_BYTES)))]
     assert "more than 4 MB" in client.fail(rest_task(server.url, None, 3))
