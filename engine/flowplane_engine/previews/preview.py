@@ -22,7 +22,13 @@ from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
 from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.reader import ModelError
-from flowplane_engine.languages.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS, ModelWarning, WarningCode
+from flowplane_engine.languages.bpmn.warnings import (
+    MAX_WARNINGS,
+    MORE_WARNINGS,
+    ModelErrorWithWarnings,
+    ModelWarning,
+    WarningCode,
+)
 from flowplane_engine.languages.dmn.model import DecisionFile
 from flowplane_engine.previews.bundles import read_deployed
 from flowplane_engine.previews.changes import list_changes, show_text
@@ -86,7 +92,8 @@ class Previewer:
                 self._models += [(name, it) for it in read_models(name, content, deployed_forms, self._choice)]
             except ModelError as error:
                 self._add_errors(name, error.element_ids)
-                self.warn(name, error.warnings)
+                if isinstance(error, ModelErrorWithWarnings):
+                    self.warn(name, error.warnings)
                 self._files[name]["models"] += islice(_list_invalid_processes(content), _MAX_DIAGRAMS)
         self._tags = {name: tag for _, model in self._models for name, tag in _read_tags(model).items()}
 

@@ -8,10 +8,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.languages.bpmn import document
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from flowplane_engine.languages.bpmn.document import XmlElement
-    from flowplane_engine.languages.bpmn.warnings import ModelWarning
 
 # The messages are sent in the gRPC status, whose size clients limit.
 MAX_CHARACTERS = 3_500
@@ -24,16 +21,12 @@ class ModelError(ValueError):
     """A file that cannot be deployed. Each message in `problems` names the element.
 
     `element_ids` has the element of each message, also of those that were too many for `problems`.
-    `warnings` are for a migration report, which shows all the work that a file needs.
     """
 
-    def __init__(
-        self, problems: list[str], element_ids: dict[str, str] | None = None, warnings: Sequence[ModelWarning] = ()
-    ) -> None:
+    def __init__(self, problems: list[str], element_ids: dict[str, str] | None = None) -> None:
         super().__init__("\n".join(problems))
         self.problems = problems
         self.element_ids = element_ids or dict.fromkeys(problems, "")
-        self.warnings = warnings
 
 
 class Problems:
@@ -61,8 +54,8 @@ class Problems:
             message = f"{message} Its id is {shorten(element_id)!r}."
         self._messages[message] = element_id
 
-    def check(self, warnings: Sequence[ModelWarning] = ()) -> None:
-        """Raise `ModelError` with these warnings if any problem was recorded."""
+    def check(self) -> None:
+        """Raise `ModelError` if any problem was recorded."""
         if not self._messages:
             return
         messages = [self._likely_cause] if self._likely_cause else []
@@ -74,7 +67,7 @@ class Problems:
                 messages.append(f"Further problems: {len(self._messages) - number:,}.")
                 break
             messages.append(message)
-        raise ModelError(messages, element_ids, warnings)
+        raise ModelError(messages, element_ids)
 
 
 def name_element(xml: XmlElement) -> str:

@@ -23,6 +23,7 @@ from flowplane_engine.languages.bpmn.reading.ignored import check_process, check
 from flowplane_engine.languages.bpmn.reading.portability import check_portability
 from flowplane_engine.languages.bpmn.reading.precomputed import complete_graph
 from flowplane_engine.languages.bpmn.reading.source import Source
+from flowplane_engine.languages.bpmn.warnings import ModelErrorWithWarnings
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -69,7 +70,10 @@ def read_processes(root: XmlElement, xml: bytes, *, is_camunda7: bool = False) -
         warnings = [warning for draft in drafts for warning in draft.process.warnings]
         for definition in document.children(root, "message", "signal", "error", "escalation"):
             SettingsCheck(source, definition).run()
-    source.problems.check(warnings)
+    try:
+        source.problems.check()
+    except ModelError as error:
+        raise ModelErrorWithWarnings(error, warnings) from None
     check_surroundings(source, executable)
     drafts[-1].process.warnings += source.warnings.take()
     return [draft.process for draft in drafts]

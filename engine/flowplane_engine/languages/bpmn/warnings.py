@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.problems import name_element, shorten
+from flowplane_engine.languages.bpmn.problems import ModelError, name_element, shorten
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.document import XmlElement
@@ -45,6 +45,14 @@ class ModelWarning(NamedTuple):
 
 
 MORE_WARNINGS: Final = ModelWarning("", WarningCode.MORE_WARNINGS, "There are more warnings than can be listed.")
+
+
+class ModelErrorWithWarnings(ModelError):
+    """A refused file whose warnings are known too. A migration report shows all the work that the file needs."""
+
+    def __init__(self, error: ModelError, warnings: list[ModelWarning]) -> None:
+        super().__init__(error.problems, error.element_ids)
+        self.warnings = warnings
 
 
 class Warnings:

@@ -131,7 +131,7 @@ class Leaders:
         relay = self._node.relay
         if relay and relay.receivers and name in _MESSAGES:
             await relay.receivers[partition].wait_until_current()
-        response = await self._handlers[partition][name](request)
+        response: Any = await self._handlers[partition][name](request)
         if name == "CorrelateMessage" and relay and relay.receivers and not response.message_key:
             await self._fetch_subscriptions(relay.receivers[partition])
             response = await self._handlers[partition][name](request)
