@@ -80,7 +80,7 @@ def test_the_python_sdk_runs_a_process_over_rest_with_only_the_env_file(customer
 
 def test_a_password_works_without_flowplane_and_until_it_is_revoked(stack, customer, variables):
     path = f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials"
-    worker = customer.api("POST", path, {"name": "basic", "scopes": WORKER_SCOPES})
+    worker = customer.api("POST", path, {"name": "basic", "scopes": ["jobs:work"]})
     secret = worker["env"]["ZEEBE_CLIENT_SECRET"]
 
     def send(password, route="external-task/fetchAndLock"):
