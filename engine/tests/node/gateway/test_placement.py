@@ -6,6 +6,7 @@ import pytest
 from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.gateway import placement
 from flowplane_engine.node.gateway.placement import FEW_STARTS, SURPLUS, Placement
+from flowplane_engine.storage.layout import Layout
 
 
 @pytest.fixture
@@ -16,7 +17,7 @@ def choose(monkeypatch):
         members = [Member(it, "", 0, load=load, shortage="memory_low" * (it in short)) for it, load in enumerate(loads)]
         reports = {it: SimpleNamespace(elements=sizes[it - 1]) for it in remote}
         node = SimpleNamespace(
-            layout=SimpleNamespace(node_id=0, first_node=0, partitions=3),
+            layout=Layout(partitions=3, replicas=3),
             replicas={it: SimpleNamespace(state=state) for it, state in states.items() if it not in remote},
             cells=SimpleNamespace(reports=reports, partitions=reports),
             growth=SimpleNamespace(count_open=lambda: len(states)),

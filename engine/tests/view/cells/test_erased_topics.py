@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.view.actions.erasure import cleanings, deletions
 from flowplane_engine.view.history.retention import delete_instances
@@ -21,7 +22,7 @@ def shop(tmp_path):
 
 def open_other_cells(shop):
     for engine in shop.leaders.values():
-        engine.take_over(MemoryLimits(has_other_cells=True))
+        engine.take_over(MemoryLimits(cells=CellFacts(has_other_cells=True)))
 
 
 def wait_and_cancel(shop, order, process_id="waiting"):
