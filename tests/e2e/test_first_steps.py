@@ -51,9 +51,8 @@ def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -
         expect(page.locator("#first-env-file")).to_be_visible()
         checker.check()
         page.reload()
-        expect(page.locator("main")).to_contain_text("cannot be shown again")
-        ada.open(f"/clusters/{cluster_id}/connect")
         expect(page.locator("main")).to_contain_text("Its secret was shown only once")
+        expect(page.locator("#first-env-file")).to_have_count(0)
         credentials = page.request.get(f"{stack.public_url}/api/v1/clusters/{cluster_id}/credentials").json()
         assert len(credentials["items"]) == 1
 
