@@ -208,7 +208,7 @@ def test_a_viewer_and_an_earlier_release_get_no_actions(ann, browser, acorn, ord
 
 def test_the_sample_is_there_at_once_and_leaves_a_users_version_alone(ann):
     def problems():
-        return [it["reason"] for it in ann.read("stalls")["items"] if "flowplane-sample" in str(it)]
+        return sorted(it["reason"] for it in ann.read("stalls")["items"] if "flowplane-sample" in str(it))
 
     ann.submit("sample")
     instances = {it["business_id"]: it for it in ann.read(f"instances?process={SHOP}")["items"]}
