@@ -91,6 +91,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     view_engine.command("messages/publication", {"name": "paid", "correlationKey": "other", "timeToLive": 600_000})
     scan = view_engine.command("documents", files={"file": ("receipt.txt", b"paid")})
     assert view_engine.request("PUT", "/view/v1/secrets/SHOP_KEY", json={"value": "first-word"}).ok
+    assert view_engine.request("POST", "/view/v1/job-limits", json={"type": process, "concurrent_jobs": 9}).ok
+    assert view_engine.request("POST", "/view/v1/cluster-variables", json={"name": "country", "value": '"de"'}).ok
     wait_until(lambda: read(client, f"{view}/stalls")["items"] and read(client, f"{view}/job-types")["items"])
     done = repair(client, view, {"type": "set_variables", "variables": {"paid": True}}, instances=[key])
     definition_key = read(client, f"{view}/instances/{key}")["definition_key"]

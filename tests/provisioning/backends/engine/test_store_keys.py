@@ -136,7 +136,8 @@ def test_control_plane_and_engine_need_no_long_lived_key(minio, monkeypatch, tmp
     StoreClient(keyless).write(f"{folder}/object", b"1")
     (tmp_path / "erasures").write_bytes(b"sealed")
     store = asdict(keyless) | {"prefix": folder, "is_path_style": True}
-    transfer = json.dumps({"task": {"type": "StoreErasures"}, "store": store, "folder": str(tmp_path)}).encode()
+    task = {"type": "StoreErasures"}
+    transfer = json.dumps({"task": task, "store": store, "folder": str(tmp_path), "cell": 1}).encode()
     command = [sys.executable, "-m", "flowplane_engine.node.backup.s3"]
     subprocess.run(command, input=transfer, cwd=CHECKOUT / "engine", check=True)
     assert StoreClient(keyless).read(f"{folder}/erasures/sealed", max_bytes=9) == b"sealed"
