@@ -218,7 +218,7 @@ def test_a_session_opens_one_organization_without_the_owners_rights(confined, ch
 
 OUTSIDE = re.compile(
     r"/(operator/|accounts/(?!logout|sso/)|organizations/new|invitations/|mailbox|metrics|placement|stripe/|oauth/"
-    r"|scim/v2|\.well-known/|api/v1/(me/|operator/|invitations/accept))"
+    r"|scim/v2|task-counter|\.well-known/|api/v1/(me/|operator/|invitations/accept))"
 )
 EXAMPLES = {"uuid": str(uuid4())}
 
