@@ -255,7 +255,8 @@ def _join_cells(node: Node, settings: Settings, versions: DataVersions) -> CellE
     # Import lazily to save memory in clusters of one cell.
     from flowplane_engine.node.exchange.joining import CellExchange  # noqa: PLC0415
 
-    return CellExchange(node, settings.cells, versions.current)
+    may_be_emptied = not (settings.is_new_cell or settings.requires_data)
+    return CellExchange(node, settings.cells, versions.current, may_be_emptied=may_be_emptied)
 
 
 async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:

@@ -15,7 +15,7 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.node.cells.other_cells import OtherCells
     from flowplane_engine.node.option_values import Address
@@ -30,11 +30,13 @@ _LAST_RESPONSES_SECONDS: Final = 3.0
 _OTHER_IDENTITY: Final = "that node has another secret, shape of cluster or timeline"
 
 
-async def keep_links(cells: OtherCells, own: Address, earlier: Sequence[Address], identity_file: str) -> None:
+async def keep_links(
+    cells: OtherCells, own: Address, earlier: Sequence[Address], identity_file: str, check: Callable[[], None]
+) -> None:
     """Listen on this node's address and connect to the nodes of the earlier cells, until this is cancelled.
 
     Raises:
-        CannotRun: this node cannot listen.
+        CannotRun: this node cannot listen, or `check`, which is called regularly, has raised it.
     """
     server = await _listen(cells, own, identity_file)
     tls = make_tls_context(identity_file)
@@ -42,6 +44,7 @@ async def keep_links(cells: OtherCells, own: Address, earlier: Sequence[Address]
     try:
         while True:
             await asyncio.sleep(_TICK_SECONDS)
+            check()
             cells.tick()
     finally:
         server.close()

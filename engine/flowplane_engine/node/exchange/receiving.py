@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.partitioning import FIRST_PARTITION, PARTITION_SHIFT, partition_of_key
 from flowplane_engine.core.records.requests import DeliverMessage, PartitionRequest
 from flowplane_engine.core.waits.backlogs import is_stopped
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
@@ -71,6 +71,18 @@ class ShipmentReceiver:
         except (NotLeader, Unavailable):
             return False
         return True
+
+    def reveals_loss(self, shipment: Shipment) -> bool:
+        """Return whether an added partition is empty, although the first one has had its confirmations.
+
+        A salvage skips keys, so a partition whose loss a person has accepted does not count as empty.
+        """
+        replica = self._replica
+        state = replica.state
+        if shipment.sender != FIRST_PARTITION or not shipment.after or not replica.partition.accepts_commands:
+            return False
+        is_empty = not state.received.get(FIRST_PARTITION) and state.last_key == replica.id << PARTITION_SHIFT
+        return is_empty and replica.id > state.message_partitions
 
     async def receive(self, shipment: Shipment) -> ShipmentReceipt:
         """Carry out all of a shipment, or nothing if earlier requests are missing.

@@ -1,5 +1,7 @@
 """A cluster grows by whole cells, and never shrinks."""
 
+import shutil
+
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.storage.folder import DataFolder
@@ -70,3 +72,23 @@ def test_added_cells_take_instances_and_every_instance_gets_its_message(tmp_path
             cluster.publish("paid", order, message_id=order)
 
         assert cluster.wait_for_jobs("pay", orders).keys() >= orders.keys()
+
+
+@pytest.mark.faults
+def test_a_new_cell_that_has_served_does_not_start_empty_again(tmp_path):
+    with Cells(tmp_path, cells=1) as cluster:
+        cluster.deploy(RECEIVE)
+        cluster.grow(2)
+        cluster.wait_until(lambda: partition_of_key(cluster.create({"order": "a"})) == 2)
+        node = cluster.nodes[1]
+        assert node.stop() == 0
+        shutil.rmtree(node.folder)
+
+        # The second start is that after Flowplane has recorded the cell, and finds the folder of the first.
+        for option in ("--new-cell", "--require-data"):
+            cluster.launch(1, option, "yes")
+            assert node.wait() == 6
+            assert "has had data, but is empty now" in node.errors.splitlines()[-1]
+
+        cluster.start(1)
+        cluster.wait_until(lambda: partition_of_key(cluster.create({"order": "b"})) == 2)
