@@ -69,6 +69,7 @@ def test_a_result_that_is_no_priority_is_an_incident(value):
     scenario = Scenario(model_with("=rank"))
     key = scenario.start({"rank": value})
     assert scenario.jobs() == []
+    assert "job's priority" in scenario.problems()[0]
     scenario.set(key, rank=2)
     scenario.resolve()
     assert scenario.take("pay")[0].priority == 2

@@ -102,7 +102,10 @@ def read_job_priority(expression: Expression | None, context: Context) -> int:
         return 0
     if expression.is_constant:
         return int(expression.text)
-    value = expression.evaluate(context, "number")
+    try:
+        value = expression.evaluate(context, "number")
+    except EvaluationError as error:
+        raise CannotContinue(IncidentReason.EVALUATION, f"The job's priority cannot be computed: {error}") from None
     if not JOB_PRIORITIES.start <= value < JOB_PRIORITIES.stop or value != int(value):
         reason = f"A job's priority must be a 32-bit whole number, not {as_text(value)[:MAX_EXAMPLE_LENGTH]}."
         raise CannotContinue(IncidentReason.EVALUATION, reason)

@@ -66,7 +66,9 @@ def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
         return
     if flow is source.default_flow or document.kind(source_xml) in _WITHOUT_CONDITIONS:
         place = "on a default flow" if flow is source.default_flow else f"after the {name_element(source_xml)}"
-        draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, f"has a condition, which is ignored {place}")
+        # Most flows have no name, so the author finds one by its target.
+        warning = f"to {target.label} has a condition, which is ignored {place}"
+        draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, warning)
     else:
         flow.condition = draft.source.read_expression(xml, "a condition", document.text(condition))
 
