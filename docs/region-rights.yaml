@@ -44,7 +44,11 @@ rules:
   # A pod in a further cell is named after its cell and its node, such as engine-cell2-3.
   - apiGroups: [""]
     resources: [pods/log]
-    resourceNames: [engine-0, engine-1, engine-2, engine-3, engine-4, engine-5, engine-6, engine-7, engine-8]
+    resourceNames:
+      [engine-0, engine-1, engine-2, engine-3, engine-4, engine-5, engine-6, engine-7, engine-8,
+       engine-cell2-3, engine-cell2-4, engine-cell2-5, engine-cell3-6, engine-cell3-7, engine-cell3-8,
+       engine-cell4-9, engine-cell4-10, engine-cell4-11,
+       engine-cell2-1, engine-cell3-2, engine-cell4-3, engine-cell5-4, engine-cell6-5, engine-cell7-6, engine-cell8-7]
     verbs: [get]
   # To report why a pod cannot be created.
   - apiGroups: [""]

@@ -104,6 +104,11 @@ SIZES = (
     # Each node leads two partitions, so those of a node that fails can go to two others.
     SizeEntry("resilient-6", "Resilient, 6 partitions", 3, 6, 3, memory_mib=2048, disk_mib=20480, cpu_millis=1000),
     SizeEntry("resilient-10", "Resilient, 10 partitions", 5, 10, 3, memory_mib=2048, disk_mib=40960, cpu_millis=1000),
+    # Each cell is like `resilient`, so a resize from that size only adds cells.
+    SizeEntry("resilient-2-cells", "Resilient, 2 cells", 6, 6, 3, memory_mib=640, disk_mib=1024, cells=2),
+    SizeEntry("resilient-4-cells", "Resilient, 4 cells", 12, 12, 3, memory_mib=640, disk_mib=1024, cells=4),
+    # A node runs its commands on one core, so these use a machine with many. Each cell is like `small-plus`.
+    SizeEntry("multicore-8", "Multicore, 8 cells", 8, 8, 1, memory_mib=1024, disk_mib=2048, cpu_millis=400, cells=8),
 )
 
 # Only the former engine used these. The columns may still be written, and the REST field is still sent.

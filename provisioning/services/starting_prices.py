@@ -21,6 +21,9 @@ _HOURLY = {
     "resilient-plus": 35,
     "resilient-6": 54,
     "resilient-10": 90,
+    "resilient-2-cells": 42,
+    "resilient-4-cells": 84,
+    "multicore-8": 88,
     "": 28,
 }
 _PRICES = {(Meter.RUNNING_TIME, size): Tier(0, price) for size, price in _HOURLY.items()} | {

@@ -14,7 +14,9 @@ LARGER_SIZES = (
     SizeEntry("large", "Large", 3, 6, 3, memory_mib=1536, disk_mib=8192),
 )
 # An existing installation gets these from `bootstrap`, as unavailable.
-LATER_SIZES = frozenset({"single-large", "resilient-6", "resilient-10"})
+LATER_SIZES = frozenset(
+    {"single-large", "resilient-6", "resilient-10", "resilient-2-cells", "resilient-4-cells", "multicore-8"}
+)
 
 
 def add_larger_sizes() -> None:

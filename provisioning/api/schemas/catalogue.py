@@ -75,7 +75,9 @@ class PlanTypeSchema(ResponseSchema):
     )
     replication_factor = serializers.IntegerField(source="row.replication_factor")
     cells = serializers.IntegerField(
-        source="row.cells", help_text="Nodes and partitions are divided equally among the cells."
+        source="row.cells",
+        help_text="Nodes and partitions are divided equally among the cells. "
+        "Messages scale only in a cluster that was created with its cells.",
     )
     memory_mib = serializers.IntegerField(source="row.memory_mib")
     disk_mib = serializers.IntegerField(source="row.disk_mib")

@@ -1,13 +1,17 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 
 import pytest
+import yaml
 from django.core.management import call_command
 from django.db import connection
 
 from provisioning import services
+from provisioning.backends.kubernetes.objects.names import pod_of
 from provisioning.domain.catalogue import CHANNELS, SIZES
+from provisioning.domain.cells import cell_of
 from provisioning.domain.releases import RELEASES, EngineKind, ReleaseEntry, is_managed
 from provisioning.models import Channel, Cluster, Release, Size
 from provisioning.services.releases.new_releases import add_releases
@@ -42,6 +46,12 @@ def test_sizes_are_consistent() -> None:
         assert size.heap_mib < size.memory_mib
         assert size.replication_factor <= size.nodes
         assert size.partitions >= 1
+
+
+def test_the_documented_role_reads_the_log_of_every_node_of_a_built_in_size() -> None:
+    rules = yaml.safe_load((Path(__file__).parents[3] / "docs" / "region-rights.yaml").read_text())["rules"]
+    (names,) = (rule["resourceNames"] for rule in rules if "pods/log" in rule["resources"])
+    assert {pod_of(node_id, cell_of(size, node_id)) for size in SIZES for node_id in range(size.nodes)} <= set(names)
 
 
 @pytest.mark.django_db
