@@ -63,6 +63,7 @@ def attention(page: ViewPage) -> HttpResponse:
     """List the stalls with their advice, and the open incidents."""
     stalls = page.query("stalls")
     _add_links(page, stalls["items"])
+    _add_callers(page, stalls["items"])
     filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "message", "cursor")}
     incidents = page.query_part("incidents", **filters)
     wanted = {name: page.request.GET.get(name, "") for name in ("process", "reason", "search")}
@@ -81,6 +82,15 @@ def process_list(page: ViewPage) -> HttpResponse:
 def count_latest_starts(series: Json) -> int:
     """Return the starts in one step. The current one is not over, so its count alone would keep falling to zero."""
     return int(max(series["started"][-2:]))
+
+
+def _add_callers(page: ViewPage, stalls: list[Json]) -> None:
+    """Give each stall the ids and the names of the processes that it holds through call activities."""
+    names = {}
+    if any(stall.get("caller_process_ids") for stall in stalls):
+        names = {process["process_id"]: process["name"] for process in page.query_part("processes")["items"]}
+    for stall in stalls:
+        stall["callers"] = [(it, names.get(it) or it) for it in stall.get("caller_process_ids", ())]
 
 
 def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:

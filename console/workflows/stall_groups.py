@@ -15,11 +15,11 @@ _OF_THE_CLUSTER = ("node_down", "shortage", "lagging_view")
 
 def present_stalls(stalls: list[Json], wanted: Mapping[str, str]) -> Json:
     """Return the groups of the stalls that match a filter, and the filter's choices."""
-    processes = {it: it for stall in stalls for it in stall.get("caller_process_ids", ())}
+    processes = {it: name for stall in stalls for it, name in stall["callers"]}
     reasons = {it["reason"] for it in stalls}
     # A chosen value stays available after its last problem has ended.
     if wanted["process"]:
-        processes[wanted["process"]] = wanted["process"]
+        processes.setdefault(wanted["process"], wanted["process"])
     if wanted["reason"]:
         reasons.add(wanted["reason"])
     processes |= {it["process_id"]: it["process_name"] for it in stalls if it["process_id"]}
@@ -35,7 +35,7 @@ def present_stalls(stalls: list[Json], wanted: Mapping[str, str]) -> Json:
 def _matches(stall: Json, wanted: Mapping[str, str]) -> bool:
     text = " ".join(stall[name] or "" for name in _SEARCHED)
     return (
-        wanted["process"] in ("", stall["process_id"], *stall.get("caller_process_ids", ()))
+        wanted["process"] in ("", stall["process_id"], *dict(stall["callers"]))
         and wanted["reason"] in ("", stall["reason"])
         and wanted["search"].strip().casefold() in text.casefold()
     )

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.product, pytest.mark.engine]
 
 CALLER = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
-  <process id="{caller}" isExecutable="true">
+  <process id="{caller}" name="Web order" isExecutable="true">
     <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="ship"/>
     <callActivity id="ship" name="Ship">
       <extensionElements><zeebe:calledElement processId="{called}"/></extensionElements>
@@ -47,7 +47,7 @@ def test_an_incident_is_found_and_retried_from_its_caller(browser, alice, orders
     (row,) = read_download(user.get(f"{view}/instances.csv{query}"))
     assert (row["Incidents"], row["First error message"]) == ("1", "out of boxes")
     assert "B-1517" in text_of(user, f"{view}/attention")
-    wait_for(lambda: f">{caller}</a>." in text_of(user, f"{view}/attention"), seconds=60, what="the calling process")
+    wait_for(lambda: ">Web order</a>." in text_of(user, f"{view}/attention"), seconds=60, what="the calling process")
 
     address, element = re.search(
         r'action="([^"]+/retry[^"]+)".*?name="element" value="(\w+)"', text, re.DOTALL

@@ -7,12 +7,13 @@ from console.workflows.stall_groups import present_stalls
 
 def make_stall(summary, reason, step, count, **members):
     place = {"process_id": step and "orders", "process_name": "", "element_id": step, "element_name": step}
+    members.setdefault("callers", [])
     return {"id": summary, "summary": summary, "explanation": "", "reason": reason, "count": count, **place, **members}
 
 
 STALLS = [
     make_stall("Down", "node_down", None, 1),
-    make_stall("Slow", "long_wait", "pack", 5, caller_process_ids=["shop"]),
+    make_stall("Slow", "long_wait", "pack", 5, callers=[("shop", "Shop")]),
     make_stall("Declined", "incident", "pay", 2, weight=4),
     make_stall("Timeout", "incident", "pay", 2),
 ]
