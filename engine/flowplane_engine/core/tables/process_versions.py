@@ -80,9 +80,17 @@ class ProcessVersions(Mapping[int, Process]):
 
     def may_wait_for(self, message_name: str, *, besides: Collection[str]) -> bool:
         """Return whether an instance of any but these processes may subscribe to a message. In doubt, it may."""
-        self._index_some()
-        catchers = chain(self._catchers.get(message_name, ()), self._catchers.get(_ANY_NAME, ()))
+        catchers = self._find_catchers(message_name)
         return bool(self._unindexed) or any(process_id not in besides for process_id in catchers)
+
+    def may_several_wait_for(self, message_name: str) -> bool:
+        """Return whether instances of different processes may subscribe to a message. In doubt, they may."""
+        catchers = set(self._find_catchers(message_name))
+        return bool(self._unindexed) or len(catchers) > 1
+
+    def _find_catchers(self, message_name: str) -> Iterator[str]:
+        self._index_some()
+        return chain(self._catchers.get(message_name, ()), self._catchers.get(_ANY_NAME, ()))
 
     def _index_some(self) -> None:
         """Compiling thousands of versions at once would stall the node."""

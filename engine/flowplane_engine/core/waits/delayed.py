@@ -8,6 +8,7 @@ from flowplane_engine.core.records.requests import Subscribe
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message
 
@@ -29,6 +30,13 @@ def may_be_needed(tokens: Tokens, message: Message) -> bool:
     if not message.received_by:
         return True
     return state.processes.may_wait_for(message.name, besides=message.received_by)
+
+
+def may_hide_subscription(state: State, message_name: str) -> bool:
+    """Return whether a message that finds one receiver may be due to a delayed subscription as well, or instead."""
+    if state.message_starts.get(message_name):
+        return state.processes.may_wait_for(message_name, besides=())
+    return state.processes.may_several_wait_for(message_name)
 
 
 def find_delayed_start(tokens: Tokens, subscription: MessageSubscription | Subscribe) -> int:

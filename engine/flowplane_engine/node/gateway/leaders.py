@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.core.waits.delayed import may_hide_subscription
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.gateway.calls.jobs import JobCalls
 from flowplane_engine.node.gateway.handlers import partition_handlers
@@ -131,10 +132,9 @@ class Leaders:
         relay = self._node.relay
         if relay and relay.receivers and name in _MESSAGES:
             await relay.receivers[partition].wait_until_current()
+        if name == "CorrelateMessage" and relay and relay.receivers:
+            return await self._correlate_across_cells(partition, request, relay.receivers[partition])
         response: Any = await self._handlers[partition][name](request)
-        if name == "CorrelateMessage" and relay and relay.receivers and not response.message_key:
-            await self._fetch_subscriptions(relay.receivers[partition])
-            response = await self._handlers[partition][name](request)
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
         if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)
@@ -147,9 +147,15 @@ class Leaders:
                 raise Refused("The change is stored, but has not reached all cells yet.", RpcStatus.UNAVAILABLE)
         return response
 
-    async def _fetch_subscriptions(self, receiver: ReceiverFromCells) -> None:
-        """Nobody may be told that no instance waits while a subscription could be held up in another cell."""
+    async def _correlate_across_cells(self, partition: int, request: Any, receiver: ReceiverFromCells) -> Any:
+        """The message is not kept, so it must not pass over a subscription that is held up in another cell."""
+        correlate = self._handlers[partition]["CorrelateMessage"]
+        if not may_hide_subscription(self._node.replicas[partition].state, request.name):
+            response: Any = await correlate(request)
+            if response.message_key:
+                return response
         if silent := await receiver.fetch_requests():
             cell = self._node.layout.find_cell(silent[0])
             message = f"An instance in cell {cell} may wait for this message, but that cell does not answer."
             raise Refused(f"{message} Nothing was done. Try again, or publish the message.", RpcStatus.UNAVAILABLE)
+        return await correlate(request)

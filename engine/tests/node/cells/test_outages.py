@@ -95,6 +95,24 @@ def test_a_correlation_is_not_told_that_nobody_waits_while_a_cell_is_silent(clus
             assert rest.post("messages/correlation", **body)["processInstanceKey"] == str(own)
 
 
+@pytest.mark.parametrize("is_start", [False, True], ids=["another process waits", "it starts a process"])
+def test_a_correlation_with_one_receiver_does_not_pass_over_another_in_a_silent_cell(cluster, is_start):
+    steps = [start(), receive_task("wait", message("paid", "=order"))]
+    if is_start:
+        steps = [start("start", message("paid"))]
+    cluster.deploy(process(*steps, end(), process_id="audit"))
+    (own,) = start_orders(cluster, [0], on=1, home=1)
+    body = {"name": "paid", "correlationKey": key_at(1, 2)}
+
+    with Rest(cluster.nodes[0].port) as rest:
+        with cluster.paused(1):
+            assert_refused(rest.send("POST", "messages/correlation", **body), 503, "An instance in cell 2 may wait")
+        assert cluster.poll("pay") == []
+        cluster.wait_until(lambda: rest.send("POST", "messages/correlation", **body).status_code == 200)
+
+    assert [job.processInstanceKey for job in cluster.poll("pay")] == [own]
+
+
 def test_a_deployment_is_not_confirmed_while_a_cell_lacks_it(cluster):
     with cluster.paused(1):
         with pytest.raises(grpc.RpcError, match="not on all partitions yet"):
