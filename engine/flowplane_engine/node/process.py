@@ -16,6 +16,7 @@ from flowplane_engine.node.backup.erasures import ErasureCopy
 from flowplane_engine.node.backup.routes import BackupRoutes
 from flowplane_engine.node.backup.view_data import ViewData
 from flowplane_engine.node.backup.writer import BackupWriter
+from flowplane_engine.node.garbage import collect_regularly
 from flowplane_engine.node.gateway import methods, node_handlers
 from flowplane_engine.node.gateway.access.basic import BasicAccess
 from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens
@@ -196,6 +197,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     viewing = asyncio.create_task(view.run())
     telling = asyncio.create_task(sharing.run())
+    collecting = asyncio.create_task(collect_regularly())
     copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
         await stopped.wait()
@@ -208,6 +210,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
         if node.replaced_by:
             viewing.cancel()
         releasing.cancel()
+        collecting.cancel()
         node.end_job_waits()
         await server.stop(GRACE_SECONDS)
         viewing.cancel()

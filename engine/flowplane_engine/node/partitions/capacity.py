@@ -39,6 +39,8 @@ _MIN_GROWTH_BYTES: Final = 2048
 _OTHER_PROCESSES_BYTES: Final = 128 * _MEGABYTE
 # The memory for requests that are being read, and batches or blocks that are being written.
 _BUFFER_BYTES: Final = 16 * _MEGABYTE
+# Each `CDLL` creates a class, which only a garbage collection frees.
+_MALLOC_TRIM: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 
 
 class Shortage(StrEnum):
@@ -191,5 +193,5 @@ class Capacity:
 
 def return_free_memory() -> None:
     """Have glibc give freed memory back to the system. It would keep that, and it would count as used."""
-    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
-        trim(0)
+    if _MALLOC_TRIM is not None:
+        _MALLOC_TRIM(0)

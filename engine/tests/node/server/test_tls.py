@@ -55,7 +55,7 @@ def test_calls_and_streams_pass_through_tls(files):
 
 @pytest.fixture
 def traced_without_collection():
-    """A node collects garbage only after 50,000 new objects, so hundreds of closed connections can pile up."""
+    """A node collects garbage only once a minute, so hundreds of closed connections can pile up."""
     gc.disable()
     tracemalloc.start()
     yield
