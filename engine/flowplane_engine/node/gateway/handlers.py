@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Awaitable, Callable
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.node.gateway.calls.attachments import AttachmentCalls
@@ -107,7 +107,12 @@ def partition_handlers(partition: Partition) -> Handlers:
 
 
 async def _run_camunda7(partition: Partition, call: Camunda7Call) -> Found:
-    # Import lazily to save memory on the nodes of clusters that never get such a call.
+    return await _load_camunda7()(partition, call)
+
+
+@cache
+def _load_camunda7() -> Callable[[Partition, Camunda7Call], Awaitable[Found]]:
+    """Import lazily to save memory on nodes that never get such a call, and once, because each import is slow."""
     from flowplane_engine.node.gateway.camunda7.dispatch import run_call  # noqa: PLC0415
 
-    return await run_call(partition, call)
+    return run_call
