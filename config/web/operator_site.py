@@ -13,12 +13,12 @@ from uuid import uuid4
 
 from django.contrib.admin import AdminSite
 from django.contrib.auth.views import redirect_to_login
-from django.core.exceptions import PermissionDenied
 from django.http import HttpRequest, HttpResponse
 from django.http.response import HttpResponseBase
 from django.template.response import SimpleTemplateResponse, TemplateResponse
 from django.urls import URLPattern, URLResolver, path, reverse
 
+from common.errors import NotPermitted
 from config.web.operator_tabs import build_tabs
 from tenants.auth import second_factor
 from tenants.auth.operators import operator_of, require_writer
@@ -123,7 +123,10 @@ class OperatorSite(AdminSite):
     def login(self, request: HttpRequest, extra_context: dict[str, Any] | None = None) -> HttpResponse:
         """Redirect to the product's page for sign-in or the second factor. Deny a user who is not an operator."""
         if request.user.is_authenticated and not _is_operator(request):
-            raise PermissionDenied
+            raise NotPermitted(
+                "You are signed in with an account that is no operator's. Sign out in the console, or use a private "
+                "window, and then sign in as an operator."
+            )
         target = request.GET.get("next") or reverse(f"{self.name}:index")
         return redirect_to_login(target, "operator_second_factor" if _is_operator(request) else "account_login")
 

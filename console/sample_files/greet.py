@@ -9,6 +9,8 @@ def greet(name: str) -> dict[str, str]:
 
 
 async def main() -> None:
+    if "ZEEBE_ADDRESS" not in os.environ:
+        raise SystemExit("Load the cluster's settings into this shell first: . ./cluster.env")
     channel = create_oauth2_client_credentials_channel(
         grpc_address=os.environ["ZEEBE_ADDRESS"],
         client_id=os.environ["ZEEBE_CLIENT_ID"],

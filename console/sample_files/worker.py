@@ -11,6 +11,8 @@ def handle(job: Job) -> dict[str, object]:
 
 
 async def main() -> None:
+    if "ZEEBE_ADDRESS" not in os.environ:
+        raise SystemExit("Load the cluster's settings into this shell first: . ./cluster.env")
     channel = create_oauth2_client_credentials_channel(
         grpc_address=os.environ["ZEEBE_ADDRESS"],
         client_id=os.environ["ZEEBE_CLIENT_ID"],

@@ -73,6 +73,8 @@ def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAc
     operator.require_role(*action.roles)
     row: Any = get_object_or_404(action.model, pk=object_id)
     form = ReasonForm(request.POST if request.method == "POST" else None)
+    if isinstance(row, Region):
+        form.fields["reason"].help_text = "Teams read this if the action affects their clusters."
     context = {
         "title": action.title,
         "subtitle": str(row),

@@ -197,7 +197,9 @@ class InstallationAdmin(OperatorAdmin):
     def own_backup(self, _: Installation) -> str:
         """Return the age of the newest backup of Flowplane itself."""
         seconds = measure_backup_seconds()
-        return "None" if math.isinf(seconds) else f"{seconds / 3600:,.0f} h ago"
+        if math.isinf(seconds):
+            return "None. The manual’s page “Backing up the control plane” shows how to take one."
+        return f"{seconds / 3600:,.0f} h ago"
 
     @admin.display(description="certificate authority")
     def authority(self, _: Installation) -> str:

@@ -40,6 +40,12 @@ def test_customer_is_denied_access(client: WebClient, alice: Person, cluster: Cl
     response = client.get(reverse("admin:provisioning_cluster_changelist"), follow=True)
     assert response.status_code == 403
     assert "orders" not in response.content.decode()
+    assert "sign in as an operator" in response.content.decode()
+
+
+def test_a_regions_action_does_not_speak_of_one_organization(site: WebClient, cluster: Cluster) -> None:
+    form = site.get(f"/operator/provisioning/region/{cluster.region_id}/actions/self-test/").content.decode()
+    assert "Teams read this if the action affects their clusters." in form
 
 
 def test_every_page_shows_rows_of_every_organization(site: WebClient, cluster: Cluster) -> None:
