@@ -16,7 +16,6 @@ from flowplane_engine.node.backup.erasures import ErasureCopy
 from flowplane_engine.node.backup.routes import BackupRoutes
 from flowplane_engine.node.backup.view_data import ViewData
 from flowplane_engine.node.backup.writer import BackupWriter
-from flowplane_engine.node.garbage import collect_regularly
 from flowplane_engine.node.gateway import methods, node_handlers
 from flowplane_engine.node.gateway.access.basic import BasicAccess
 from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens
@@ -30,6 +29,7 @@ from flowplane_engine.node.moves.freeze_keeper import FreezeKeeper
 from flowplane_engine.node.partitions.capacity import Capacity
 from flowplane_engine.node.partitions.entries import EntryStore
 from flowplane_engine.node.partitions.event_log import EventLog
+from flowplane_engine.node.partitions.garbage import collect_regularly
 from flowplane_engine.node.partitions.single import SingleNode
 from flowplane_engine.node.rest import RestService
 from flowplane_engine.node.rest.history_deletions import serve_history_deletions

@@ -9,7 +9,7 @@ from tests.node.process import NodeProcess
 WITH_GARBAGE = """
 import gc, signal, sys, weakref
 from flowplane_engine.__main__ import main
-from flowplane_engine.node import garbage
+from flowplane_engine.node.partitions import garbage
 
 class Cycle:
     pass
