@@ -62,7 +62,7 @@ def test_another_products_settings_are_named(product):
         ([b.start(), b.user_task("it", content='<potentialOwner name="a"/>')], "IGNORED_SETTING", "potential owner"),
         ([b.start("it", b.timer(cycle="R/2030-01-01T10:00:00+01:00[CET]/P1D"))], "IGNORED_SETTING", "summer time"),
         ([b.start("it", b.timer(date="2030-01-01T10:00:00[Europe/Berlin]"))], "IGNORED_SETTING", "read as UTC"),
-        ([b.start(), b.parallel("fork"), b.when("=a", "it"), b.end()], "IGNORED_SETTING", "to 'end' has a"),
+        ([b.start(), b.parallel("fork"), b.when("=a", "it"), b.end()], "IGNORED_SETTING", "to 'end' has a condition"),
     ],
 )
 def test_each_kind_names_its_element(path, code, text):
