@@ -79,14 +79,14 @@ class ReadyJobs:
         if self._has_ended:
             raise Unavailable(_ENDED)
 
-    def list_served(self) -> frozenset[int]:
-        """Return digests of the job types whose workers on this node keep up."""
+    def list_served(self, seconds_of_work: float = 1) -> frozenset[int]:
+        """Return digests of the job types whose workers on this node keep up, by holding less than this much work."""
         recently = time.monotonic() - _RECENT_SECONDS
         self._polled_at = {digest: at for digest, at in self._polled_at.items() if at > recently}
         waiting = [
             digest_job_type(job_type)
             for job_type, waiters in self.waiters.by_type.items()
-            if any(waiter.pace is None or waiter.pace.limit(1, 0) for waiter in waiters)
+            if any(waiter.pace is None or waiter.pace.holds_less_than(seconds_of_work) for waiter in waiters)
         ]
         return frozenset([*self._polled_at, *waiting[:_MAX_SERVED_TYPES]])
 

@@ -47,6 +47,21 @@ class StreamPace:
 
     def limit(self, free_slots: int, waited_seconds: float) -> int:
         """Return how many of its free slots the stream may fill from a queue whose first job has waited this long."""
+        allowance = self._find_allowance(1)
+        held = len(self.unfinished)
+        if held < allowance:
+            return min(free_slots, allowance - held)
+        if waited_seconds >= min(_DELAY_SECONDS * (1 + held / allowance), _MAX_DELAY_SECONDS):
+            return free_slots
+        return 0
+
+    def holds_less_than(self, seconds: float) -> bool:
+        """Return whether the worker will have finished its jobs in about this time."""
+        allowance = self._find_allowance(seconds)
+        return len(self.unfinished) < allowance
+
+    def _find_allowance(self, seconds: float) -> int:
+        """Bring `unfinished` up to date, and return how many jobs the worker does in this time, and a few more."""
         now = time.monotonic()
         if now - self._counted_at > len(self.unfinished) * _PAUSE_FOR_EACH_JOB_SECONDS:
             finished = self._finished * math.exp(self._counted_at - now) + self._drop_finished()
@@ -56,13 +71,7 @@ class StreamPace:
             else:
                 self._finished = max(finished, self._finished)
             self._counted_at = now
-        allowance = _MIN_ALLOWANCE + int(self._finished)
-        held = len(self.unfinished)
-        if held < allowance:
-            return min(free_slots, allowance - held)
-        if waited_seconds >= min(_DELAY_SECONDS * (1 + held / allowance), _MAX_DELAY_SECONDS):
-            return free_slots
-        return 0
+        return _MIN_ALLOWANCE + int(self._finished * seconds)
 
     def _drop_finished(self) -> int:
         """Return how many jobs the worker has answered in time since the last call."""

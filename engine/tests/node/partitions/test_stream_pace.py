@@ -1,9 +1,14 @@
 """A stream gets new jobs first only while it keeps up."""
 
+import asyncio
 from types import SimpleNamespace
 
+import msgspec
 import pytest
+from flowplane_engine.node.exchange.job_offers import JobOffers
 from flowplane_engine.node.partitions import stream_pace
+from flowplane_engine.node.partitions.ready_jobs import ReadyJobs
+from flowplane_engine.node.partitions.waiters import Waiter
 from tests.core.paging import Stores, page_out
 from tests.core.scenario import Scenario
 from tests.node.process import ONE_TASK
@@ -30,3 +35,37 @@ def test_a_stream_that_holds_its_jobs_gets_only_old_ones_until_it_answers(monkey
             scenario.do(scenario.engine.complete_job, job.key)
         scenario.wait(1)
         assert pace.limit(32, 0) == 8
+
+
+@pytest.mark.parametrize(("finished_in_a_second", "is_offered"), [(0, True), (2, True), (20, False)])
+def test_only_a_slow_stream_lets_other_cells_have_new_jobs_at_once(monkeypatch, finished_in_a_second, is_offered):
+    scenario = Scenario(ONE_TASK, checks_each_command=False)
+    state = scenario.engine.state
+    monkeypatch.setattr(stream_pace, "time", SimpleNamespace(monotonic=lambda: state.now / 1000))
+    pace = stream_pace.StreamPace(lambda _: state)
+    for _ in range(61):
+        scenario.start()
+    jobs = scenario.take("pay", 60)
+    pace.unfinished.update((job.key, job.deadline) for job in jobs)
+    for job in jobs[:finished_in_a_second]:
+        scenario.do(scenario.engine.complete_job, job.key)
+    scenario.wait(1)
+    jobs_of_partition = SimpleNamespace(find_waited_seconds=lambda _: 0.0)
+    partition = SimpleNamespace(accepts_commands=True, jobs=jobs_of_partition, read_ms=lambda: state.now)
+    replicas = {1: SimpleNamespace(id=1, state=state, partition=partition, listeners=[])}
+    ready_jobs = ReadyJobs(replicas, SimpleNamespace())
+    ready_jobs.waiters.by_type["pay"] = {Waiter(None, pace=pace): None}
+    messages = []
+    cells = SimpleNamespace(
+        own_id=0, reports={1: None}, listeners=[], serve=lambda *_: None, tell_all=lambda _, it: messages.append(it)
+    )
+    JobOffers(SimpleNamespace(cells=cells, replicas=replicas, ready_jobs=ready_jobs))
+
+    async def link_another_cell():
+        cells.listeners[0]()
+
+    asyncio.run(link_another_cell())
+
+    assert pace.limit(32, 0) == 0
+    _, _, offers = msgspec.msgpack.decode(messages[0])
+    assert ("pay" in offers) == is_offered
