@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 _RUN_SECONDS: Final = 1.0
 FEW_STARTS: Final = 16
+# Callers that wait for their results come in waves, with quiet seconds between them.
+BUSY_SECONDS: Final = 5.0
 # A partition may hold twice the element instances of the emptiest one, and this many more.
 SURPLUS: Final = 10_000
 # A load is a share of a core. Forwarding a start costs nearly as much as running a simple instance, so it only pays
@@ -36,7 +38,7 @@ class Placement:
         self._rotation = count(secrets.randbelow(node.layout.partitions))
         self._run_ends_at = 0.0
         self._starts = 0
-        self._was_busy = False
+        self._busy_until = 0.0
         self._chosen = 0
 
     def choose(self, _: object = None) -> int:
@@ -44,11 +46,12 @@ class Placement:
         node = self._node
         now = time.monotonic()
         if now >= self._run_ends_at:
-            self._was_busy = self._starts > FEW_STARTS and now < self._run_ends_at + _RUN_SECONDS
             self._run_ends_at = now + _RUN_SECONDS
             self._starts = 0
             self._chosen = 0
         self._starts += 1
+        if self._starts > FEW_STARTS:
+            self._busy_until = now + BUSY_SECONDS
         if self._chosen and node.find_any_leader(self._chosen) is not None:
             return self._chosen
         partitions = range(FIRST_PARTITION, node.growth.count_open() + 1)
@@ -61,7 +64,7 @@ class Placement:
             return FIRST_PARTITION
         if node.cells.reports:
             leaders = self._without_shortage(leaders) or leaders
-        if not self._was_busy and self._starts <= FEW_STARTS:
+        if now >= self._busy_until:
             return self._take_next(list(leaders))
         self._chosen = self._take_next(self._list_best(leaders))
         return self._chosen

@@ -11,8 +11,8 @@ from flowplane_engine.storage.layout import Layout
 
 @pytest.fixture
 def choose(monkeypatch):
-    def choose(starts=100, leaders=(0, 1, 2), sizes=(0, 0, 0), loads=(0.5, 0.5, 0.5), remote=(), short=()):
-        """Return the partitions that node 0 chooses in each of six seconds of steady load."""
+    def choose(starts=100, leaders=(0, 1, 2), sizes=(0, 0, 0), loads=(0.5, 0.5, 0.5), remote=(), short=(), gap=1):
+        """Return the partitions that node 0 chooses in each of six waves of starts, which are `gap` seconds apart."""
         states = {it: SimpleNamespace(count_elements=lambda size=size: size) for it, size in enumerate(sizes, 1)}
         members = [Member(it, "", 0, load=load, shortage="memory_low" * (it in short)) for it, load in enumerate(loads)]
         reports = {it: SimpleNamespace(elements=sizes[it - 1]) for it in remote}
@@ -26,7 +26,7 @@ def choose(monkeypatch):
             find_any_leader=lambda partition: leaders[partition - 1],
         )
         chooser, chosen = Placement(node), []
-        for second in range(7):
+        for second in range(0, 7 * gap, gap):
             monkeypatch.setattr(placement, "time", SimpleNamespace(monotonic=lambda second=second: second))
             chosen.append(tuple(sorted({chooser.choose() for _ in range(starts)})))
         return set(chosen[1:])
@@ -60,8 +60,10 @@ def test_many_starts_stay_on_their_node_unless_it_is_far_ahead(choose, situation
         ({"short": (0, 1)}, {(3,)}),
         ({"short": (0, 1, 2)}, {(1,)}),
         ({"leaders": (None, 1, None)}, {(2,)}),
+        ({"gap": 3}, {(1,)}),
+        ({"gap": 10}, {(1, 2, 3)}),
     ],
-    ids=["few", "busy beside idle cells", "holds far more", "short of memory", "all short", "no leader"],
+    ids=["few", "beside idle cells", "holds far more", "short", "all short", "no leader", "waves", "rare bursts"],
 )
 def test_many_starts_leave_their_cell_only_if_it_cannot_hold_them(choose, situation, expected):
     assert choose(remote=(2, 3), **situation) == expected
