@@ -86,7 +86,8 @@ class Channel:
 
     def _send(self, number: int, content: bytes, *, is_reply: bool) -> None:
         if not self._writer.is_closing():
-            self._writer.writelines((_HEADER.pack(is_reply, number, len(content)), content))
+            # With TLS, each piece would be a record of its own, which both ends pay for.
+            self._writer.write(_HEADER.pack(is_reply, number, len(content)) + content)
 
     async def _receive(self) -> None:
         try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import shutil
 import time
 from collections import deque
@@ -50,7 +51,8 @@ _SCRUB_SECONDS: Final = 86_400.0
 _RECHECK_SECONDS: Final = 2.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (messages.EVENTS_FILE, messages.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
-_DAMAGED_DATA: Final = ("*.damaged-*/*.db*", f"{RESTORED_SETTINGS}.damaged-*")
+_DAMAGED_MARK: Final = ".damaged-"
+_DAMAGED_DATA: Final = (f"*{_DAMAGED_MARK}*/*.db*", f"{RESTORED_SETTINGS}{_DAMAGED_MARK}*")
 _FITNESS: Final = {"current": Fitness.CURRENT, "behind": Fitness.BEHIND, "no_space": Fitness.INCOMPLETE}
 
 
@@ -179,8 +181,11 @@ class ViewKeeper:
         """
         try:
             self._has_space = self._node.capacity.disk.spare_bytes >= _AMPLE_SPACE_BYTES
-            self._has_restored_history = (self._data / RESTORED_HISTORY).exists()
-            has_damaged = any(any(self._data.glob(pattern)) for pattern in _DAMAGED_DATA)
+            # This runs four times a second, and one listing costs a fraction of the searches.
+            names = os.listdir(self._data)  # noqa: PTH208
+            self._has_restored_history = RESTORED_HISTORY in names
+            has_damaged = any(_DAMAGED_MARK in name for name in names)
+            has_damaged = has_damaged and any(any(self._data.glob(pattern)) for pattern in _DAMAGED_DATA)
             self.child.keeps_old_data = has_damaged or self._versions.keeps_previous
         except OSError:
             self._has_space = False

@@ -40,7 +40,7 @@ _READ_BYTES: Final = 128 * 1024
 # A larger transaction costs less for each row, but the view answers nothing while it stores.
 _STORED_BYTES: Final = 512 * 1024
 # From this load on, the view lets the log grow for a while, unless a client waits.
-_BUSY_EVENTS_PER_SECOND: Final = 1000
+_BUSY_EVENTS_PER_SECOND: Final = 400
 _BUSY_ROUND_SECONDS: Final = 0.9
 # With less spare space, the view pauses, and leaves the rest to the engine. It resumes at twice as much.
 MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
