@@ -38,6 +38,7 @@ from tests.languages.bpmn.build import (
     throw,
     timer,
     user_task,
+    when,
 )
 
 
@@ -278,6 +279,11 @@ def test_a_cycle_must_be_able_to_repeat(cycle):
 def test_a_cycle_may_have_a_count_and_a_start_date(cycle):
     (found,) = read_resource(process(start("start", timer(cycle=cycle))))
     assert found.start_events[0].event.timer.text == cycle
+
+
+def test_a_flow_with_a_wrong_condition_is_named_by_its_target():
+    (found,) = problems(process(start(), exclusive("x"), when("=amount >"), end("rejected")))
+    assert "has a condition for going to 'rejected' that cannot be read" in found
 
 
 def test_a_syntax_error_is_reported_with_its_position():

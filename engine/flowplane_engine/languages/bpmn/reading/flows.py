@@ -64,13 +64,14 @@ def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
     condition = document.child(xml, "conditionExpression")
     if condition is None or not document.text(condition):
         return
+    # Most flows have no name, so the author finds one by its target.
     if flow is source.default_flow or document.kind(source_xml) in _WITHOUT_CONDITIONS:
         place = "on a default flow" if flow is source.default_flow else f"after the {name_element(source_xml)}"
-        # Most flows have no name, so the author finds one by its target.
         warning = f"to {target.label} has a condition, which is ignored {place}"
         draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, warning)
     else:
-        flow.condition = draft.source.read_expression(xml, "a condition", document.text(condition))
+        purpose = f"a condition for going to {target.label}"
+        flow.condition = draft.source.read_expression(xml, purpose, document.text(condition))
 
 
 def _find_end(draft: Draft, xml: XmlElement, name: str, verb: str) -> Element | None:
