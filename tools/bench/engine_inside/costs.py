@@ -89,8 +89,21 @@ def compare(loads: Sequence[tuple[list[RunningNode], Load]], seconds: float, rou
     return uvloop.run(run())
 
 
+def settle(nodes: list[RunningNode]) -> None:
+    """Start a new cluster's views, and wait for the check of their files.
+
+    That check comes once a day and soon after a start, and takes as much CPU as several hundred orders on each node.
+    """
+    compare([(nodes, Load())], WARM_UP_SECONDS, rounds=0)
+    deadline = time.monotonic() + _VIEW_SECONDS
+    while any(node.awaits_view_check for node in nodes):
+        if time.monotonic() > deadline:
+            raise RuntimeError("The views have not checked their files. The machine may be too busy.")
+        time.sleep(1)
+
+
 def measure_idle(*clusters: list[RunningNode]) -> list[CpuTimes]:
-    """Return the CPU that the nodes and log servers of each new cluster use in a second."""
+    """Return the CPU that the nodes and log servers of each cluster use in a second."""
     # An older cluster may idle already, and would then have less subtracted than the one that it is compared with.
     for nodes in clusters:
         for node in nodes:

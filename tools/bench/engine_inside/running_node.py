@@ -78,6 +78,7 @@ class RunningNode:
         command += ["--tls-certificate", self.folder / "tls.crt", "--tls-key", self.folder / "tls.key"]
         command += ["--token-keys", self.folder / "keys.json", "--audience", AUDIENCE]
         with (self.folder / "node.log").open("ab") as log:
+            self._log_start = log.tell()
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
 
     def wait_until_ready(self) -> None:
@@ -136,7 +137,7 @@ class RunningNode:
 
     def kill_with_log_server(self) -> None:
         """Kill both at once, so that the log server cannot hand over."""
-        if self._process.poll() is not None:
+        if not hasattr(self, "_process") or self._process.poll() is not None:
             return
         self._process.send_signal(signal.SIGSTOP)
         for pid in self.list_processes()[1:]:
@@ -180,6 +181,15 @@ class RunningNode:
     def list_view(self) -> list[int]:
         """Return the id of the view's process, if it runs."""
         return [pid for pid in self.list_processes() if has_argument(pid, "flowplane_engine.view")]
+
+    @property
+    def awaits_view_check(self) -> bool:
+        """Whether the node has a view that is replicated, and whose files it has not checked since its start."""
+        if "--log-servers" not in self.program or not self.list_view():
+            return False
+        with (self.folder / "node.log").open("rb") as log:
+            log.seek(self._log_start)
+            return b"view_scrubbed" not in log.read()
 
     def _list_engine(self) -> list[int]:
         view = self.list_view()

@@ -5,7 +5,17 @@ from __future__ import annotations
 from argparse import Namespace
 from dataclasses import dataclass, field, replace
 
-from tools.bench.engine_inside.costs import CALLERS, CLIENTS, ENGINE, Cost, CpuTimes, Load, compare, measure_idle
+from tools.bench.engine_inside.costs import (
+    CALLERS,
+    CLIENTS,
+    ENGINE,
+    Cost,
+    CpuTimes,
+    Load,
+    compare,
+    measure_idle,
+    settle,
+)
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import LOG_SERVER, NODE, VIEW, RunningNode
@@ -46,6 +56,7 @@ def measure_scaling(template: RunningNode, options: Namespace) -> list[Figure]:
     for name in options.cases:
         case = CASES[name]
         with running_cluster(template, 1, 1) as single, running_cluster(template, case.nodes, case.partitions) as nodes:
+            settle(nodes)
             single_idle, idle = measure_idle(single, nodes)
             one, cost = compare([(single, replace(case.load, callers=CALLERS)), (nodes, case.load)], options.seconds)
         _print_row(name, case.nodes, case.load.callers, cost, idle)

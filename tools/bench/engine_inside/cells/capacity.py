@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import time
 from argparse import Namespace
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
-from tools.bench.engine_inside.costs import CALLERS, ENGINE, Cost, Load, compare, measure_idle
+from tools.bench.engine_inside.clients import CallFailed
+from tools.bench.engine_inside.costs import CALLERS, ENGINE, Cost, Load, compare, measure_idle, settle
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.quota import NO_QUOTAS, find_own_group, find_use, limiting
-from tools.bench.engine_inside.running_cluster import LOG_SERVERS, running_cluster
+from tools.bench.engine_inside.running_cluster import LOG_SERVERS, grown_cluster, running_cluster
 from tools.bench.engine_inside.running_node import VIEW, RunningNode
 
 _ROLES = (*ENGINE, VIEW)
 # Eight cells and their clients must fit on two cores with room to spare.
 _CORES_OF_A_CELL = 0.1
+# Within its quota, a cell needs seconds for its callers' last orders. In a short round, the others would wait for it.
+_LONGER_ROUNDS = 3
+# Leaders return to their nodes in this time.
+_RECOVERY_SECONDS = 30
 _OBSERVED_GOALS = {2: None, 4: None, 8: 7.0}
 
 
@@ -42,9 +48,12 @@ def measure_derived(template: RunningNode, options: Namespace) -> list[Figure]:
     size = LOG_SERVERS
     with running_cluster(template, size, size) as one:
         with running_cluster(template, 4 * size, 4 * size, cells=4) as four:
+            settle(one)
+            settle(four)
             for case in _OF_FOUR_CELLS:
                 figures += _measure_case(case, four, one, options.seconds)
-        with running_cluster(template, 2 * size, 2 * size, f"--message-partitions={size}", cells=2) as grown:
+        with grown_cluster(template, settle) as grown:
+            settle(grown)
             figures += _measure_case(_GROWN, grown, one, options.seconds)
     return figures
 
@@ -56,8 +65,18 @@ def _measure_case(case: CellCase, cells: list[RunningNode], one: list[RunningNod
         entries = 1 if case.load.is_on_one_node else len(nodes)
         loads.append((nodes, replace(case.load, callers=CALLERS * entries)))
     idle, idle_of_one = measure_idle(cells, one)
-    cost, cost_of_one = compare(loads, seconds)
+    cost, cost_of_one = _compare_without_failover(loads, seconds)
     return list_cell_figures(case, cost.without(idle), cost_of_one.without(idle_of_one))
+
+
+def _compare_without_failover(loads: list[tuple[list[RunningNode], Load]], seconds: float) -> list[Cost]:
+    """Twelve busy nodes on two cores can miss each other's heartbeats, and a failover spoils the measurement."""
+    try:
+        return compare(loads, seconds)
+    except* CallFailed:
+        print("A call has failed, so the case is measured once more.", flush=True)
+    time.sleep(_RECOVERY_SECONDS)
+    return compare(loads, seconds)
 
 
 def list_cell_figures(case: CellCase, cost: Cost, one: Cost) -> list[Figure]:
@@ -99,7 +118,7 @@ def measure_observed(template: RunningNode, options: Namespace) -> list[Figure]:
         compare(loads, options.seconds, rounds=0)
         for nodes, _ in loads:
             limit(nodes)
-        one, *costs = compare(loads, options.seconds)
+        one, *costs = compare(loads, _LONGER_ROUNDS * options.seconds)
     figures = []
     for (cells, goal), cost in zip(_OBSERVED_GOALS.items(), costs, strict=True):
         method = (
