@@ -1,8 +1,13 @@
 """A node frees reference cycles although the number of its objects does not grow."""
 
+import asyncio
 import os
 import signal
+from functools import partial
+from types import SimpleNamespace
 
+import pytest
+from flowplane_engine.node.partitions import garbage
 from tests.node.process import NodeProcess
 
 # The cycle outlives a collection, as a connection does, and is then dropped.
@@ -32,3 +37,20 @@ def test_an_idle_node_frees_an_old_cycle(tmp_path):
         os.kill(node.process.pid, signal.SIGUSR1)
 
         node.wait_until(lambda: "the cycle is freed" in node.errors)
+
+
+def test_a_node_with_very_many_objects_collects_only_young_garbage(monkeypatch):
+    generations = []
+
+    def collect(generation=2):
+        generations.append(generation)
+        raise asyncio.CancelledError
+
+    monkeypatch.setattr(garbage, "INTERVAL_SECONDS", 0)
+    monkeypatch.setattr(garbage, "gc", SimpleNamespace(isenabled=lambda: True, collect=collect))
+    for objects in (2_000_000, 2_000_001):
+        monkeypatch.setattr(garbage, "sys", SimpleNamespace(getallocatedblocks=partial(int, objects)))
+        with pytest.raises(asyncio.CancelledError):
+            asyncio.run(garbage.collect_regularly())
+
+    assert generations == [2, 1]
