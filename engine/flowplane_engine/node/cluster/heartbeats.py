@@ -65,7 +65,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         has_view: it takes requests for the view.
         tracing: how it traces instances. The others follow the active view's node.
         load: the share of a core that it has used lately.
-        served_jobs: see `ReadyJobs.list_served`.
+        served_jobs, kept_jobs: see `list_served` and `list_kept_in_cell` of `ReadyJobs`.
         freeze, quiet_for: `current` and `quiet_for` of `FreezeSwitch`.
         replaced_by: see `Node`.
         shares_access: it has `Node.serve_access`.
@@ -97,6 +97,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     shares_access: bool = False
     data: DataReport = DataReport()
     may_idle: bool = False
+    kept_jobs: frozenset[int] = frozenset()
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""
@@ -105,9 +106,8 @@ class Heartbeat(msgspec.Struct, frozen=True):
     def without_routine(self) -> Heartbeat:
         """Return it without what also changes on a node that has no work, such as by polls and restore points."""
         data = replace(self.data, complete_until=0)
-        return replace(
-            self, wall_ms=0, load=0, served_jobs=frozenset(), pauses_appends=False, data=data, may_idle=False
-        )
+        without_workers = replace(self, served_jobs=frozenset(), kept_jobs=frozenset())
+        return replace(without_workers, wall_ms=0, load=0, pauses_appends=False, data=data, may_idle=False)
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode

@@ -84,6 +84,7 @@ class ClusterNode(Node):
         self._pauses_appends = False
         self._load = 0.0
         self._served_jobs: frozenset[int] = frozenset()
+        self._kept_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
         self._peers = Peers()
         self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
@@ -353,6 +354,7 @@ class ClusterNode(Node):
             holes=self._server.holes if self._server else {},
             load=self._load,
             served_jobs=self._served_jobs,
+            kept_jobs=self._kept_jobs,
             freeze=self.freeze.current,
             quiet_for=self.freeze.quiet_for,
             replaced_by=self.replaced_by,
@@ -369,6 +371,8 @@ class ClusterNode(Node):
             await self.idling.pause(TICK_SECONDS)
             self._load = (self._load + (time.thread_time() - used) / (time.monotonic() - began)) / 2
             self._served_jobs = self.ready_jobs.list_served()
+            if self.layout.cells > 1:
+                self._kept_jobs = self.ready_jobs.list_kept_in_cell()
             if self._connection.client:
                 self._connected_ticks += 1
             else:
@@ -444,6 +448,7 @@ class ClusterNode(Node):
         self.ready_jobs.served_at_leaders = {
             partition: node.served_jobs for partition, node in leadership.leaders.items()
         }
+        self.ready_jobs.kept_by_peers = frozenset().union(*(peer.kept_jobs for peer in self._peers.alive.values()))
         self.growth.aim_for(leadership.common_partitions if self._is_settled else 0)
         is_paused = self._pauses_appends or any(peer.pauses_appends for peer in self._peers.alive.values())
         self._succession.direct(leadership, is_settled=self._is_settled, is_paused=is_paused)

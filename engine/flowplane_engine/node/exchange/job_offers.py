@@ -23,8 +23,6 @@ _SECONDS_FOR_EACH_TYPE: Final = 0.0002
 _RECHECK_SECONDS: Final = 0.1
 # A cell's own workers get this long to come back for more. Busy cells would gain nothing by swapping their jobs.
 _HEAD_START_SECONDS: Final = 1.0
-# On a busy node, even a fast stream often holds more than a second of work. Swapping would make both cells busier.
-_TOLERATED_SECONDS_OF_WORK: Final = 5.0
 _MIN_COUNT: Final = 8
 
 
@@ -68,8 +66,7 @@ class JobOffers:
                 timer.cancel()
         self._timer = None
         node = self._node
-        served_here = node.ready_jobs.list_served(_TOLERATED_SECONDS_OF_WORK)
-        served = served_here.union(*node.ready_jobs.served_at_leaders.values())
+        served = node.ready_jobs.list_kept_in_cell() | node.ready_jobs.kept_by_peers
         may_change = False
         for replica in node.replicas.values():
             if not replica.partition.accepts_commands:

@@ -31,6 +31,8 @@ _RETRY_SECONDS: Final = 0.05
 # A leader's own workers get this long to come back for more. A job costs a third as much there.
 _HEAD_START_SECONDS: Final = 0.2
 _RECENT_SECONDS: Final = 1.0
+# On a busy node, even a fast stream often holds more than a second of work. Cells that swap jobs get still busier.
+_TOLERATED_SECONDS_OF_WORK: Final = 5.0
 _MAX_SERVED_TYPES: Final = 200
 _ENDED: Final = "The node is stopping, or cannot reach its cluster. Open the stream again."
 
@@ -40,6 +42,7 @@ class ReadyJobs:
 
     Attributes:
         served_at_leaders: what `list_served` returns on each partition's leader.
+        kept_by_peers: what `list_kept_in_cell` returns on the cell's other nodes.
     """
 
     def __init__(self, replicas: Mapping[int, Replica], remote: RemoteJobs) -> None:
@@ -47,6 +50,7 @@ class ReadyJobs:
         remote.notice_offer = self._notice_offer
         self.waiters = Waiters(self._offer)
         self.served_at_leaders: Mapping[int, Collection[int]] = {}
+        self.kept_by_peers: frozenset[int] = frozenset()
         self._replicas = replicas
         self._asked: Counter[tuple[str, int]] = Counter()
         # A replica lags, so it may show jobs that are taken. Without a pause, workers would ask in a tight loop.
@@ -89,6 +93,10 @@ class ReadyJobs:
             if any(waiter.pace is None or waiter.pace.holds_less_than(seconds_of_work) for waiter in waiters)
         ]
         return frozenset([*self._polled_at, *waiting[:_MAX_SERVED_TYPES]])
+
+    def list_kept_in_cell(self) -> frozenset[int]:
+        """Return digests of the job types for which this node's workers get a head start over those of other cells."""
+        return self.list_served(_TOLERATED_SECONDS_OF_WORK)
 
     def rotate(self, job_type: str) -> list[int]:
         """Return all partitions, by priority and then beginning after the one asked last, so that none starves."""

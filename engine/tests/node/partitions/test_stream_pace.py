@@ -37,8 +37,9 @@ def test_a_stream_that_holds_its_jobs_gets_only_old_ones_until_it_answers(monkey
         assert pace.limit(32, 0) == 8
 
 
-@pytest.mark.parametrize(("finished_in_a_second", "is_offered"), [(0, True), (2, True), (20, False)])
-def test_only_a_slow_stream_lets_other_cells_have_new_jobs_at_once(monkeypatch, finished_in_a_second, is_offered):
+@pytest.mark.parametrize("is_on_peer", [False, True])
+@pytest.mark.parametrize(("done_in_a_second", "is_offered"), [(0, True), (2, True), (20, False)])
+def test_only_a_slow_stream_lets_other_cells_have_jobs_at_once(monkeypatch, done_in_a_second, is_offered, is_on_peer):
     scenario = Scenario(ONE_TASK, checks_each_command=False)
     state = scenario.engine.state
     monkeypatch.setattr(stream_pace, "time", SimpleNamespace(monotonic=lambda: state.now / 1000))
@@ -47,7 +48,7 @@ def test_only_a_slow_stream_lets_other_cells_have_new_jobs_at_once(monkeypatch, 
         scenario.start()
     jobs = scenario.take("pay", 60)
     pace.unfinished.update((job.key, job.deadline) for job in jobs)
-    for job in jobs[:finished_in_a_second]:
+    for job in jobs[:done_in_a_second]:
         scenario.do(scenario.engine.complete_job, job.key)
     scenario.wait(1)
     jobs_of_partition = SimpleNamespace(find_waited_seconds=lambda _: 0.0)
@@ -55,6 +56,9 @@ def test_only_a_slow_stream_lets_other_cells_have_new_jobs_at_once(monkeypatch, 
     replicas = {1: SimpleNamespace(id=1, state=state, partition=partition, listeners=[])}
     ready_jobs = ReadyJobs(replicas, SimpleNamespace())
     ready_jobs.waiters.by_type["pay"] = {Waiter(None, pace=pace): None}
+    if is_on_peer:
+        ready_jobs.kept_by_peers = ready_jobs.list_kept_in_cell()
+        ready_jobs.waiters.by_type.clear()
     messages = []
     cells = SimpleNamespace(
         own_id=0, reports={1: None}, listeners=[], serve=lambda *_: None, tell_all=lambda _, it: messages.append(it)
