@@ -5,6 +5,10 @@ import org.camunda.bpm.client.interceptor.auth.BasicAuthProvider;
 
 public class GreetCamunda7 {
   public static void main(String[] args) {
+    if (System.getenv("ZEEBE_REST_ADDRESS") == null) {
+      System.err.println("Load the cluster's settings into this shell first: . ./cluster.env");
+      System.exit(1);
+    }
     var login = new BasicAuthProvider(System.getenv("ZEEBE_CLIENT_ID"), System.getenv("ZEEBE_CLIENT_SECRET"));
     var client = ExternalTaskClient.create()
         .baseUrl(System.getenv("ZEEBE_REST_ADDRESS") + "/engine-rest")

@@ -10,6 +10,8 @@ def greet(task: ExternalTask) -> TaskResult:
     return task.complete({"greeting": greeting})
 
 
+if "ZEEBE_REST_ADDRESS" not in os.environ:
+    raise SystemExit("Load the cluster's settings into this shell first: . ./cluster.env")
 url = os.environ["ZEEBE_REST_ADDRESS"] + "/engine-rest"
 login = {"username": os.environ["ZEEBE_CLIENT_ID"], "password": os.environ["ZEEBE_CLIENT_SECRET"]}
 worker = ExternalTaskWorker("greeter", url, {"auth_basic": login})

@@ -1,5 +1,9 @@
 import { BasicAuthInterceptor, Client, Variables, logger } from "camunda-external-task-client-js";
 
+if (!process.env.ZEEBE_REST_ADDRESS) {
+  console.error("Load the cluster's settings into this shell first: . ./cluster.env");
+  process.exit(1);
+}
 const client = new Client({
   baseUrl: `${process.env.ZEEBE_REST_ADDRESS}/engine-rest`,
   interceptors: new BasicAuthInterceptor({

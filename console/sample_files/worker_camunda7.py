@@ -11,6 +11,8 @@ def handle(task: ExternalTask) -> TaskResult:
     return task.complete({})
 
 
+if "ZEEBE_REST_ADDRESS" not in os.environ:
+    raise SystemExit("Load the cluster's settings into this shell first: . ./cluster.env")
 url = os.environ["ZEEBE_REST_ADDRESS"] + "/engine-rest"
 login = {"username": os.environ["ZEEBE_CLIENT_ID"], "password": os.environ["ZEEBE_CLIENT_SECRET"]}
 # The client hides its errors unless logging is on, and by default sleeps for five minutes after one.

@@ -66,6 +66,9 @@ def test_a_sample_runs_with_only_the_env_file(connect_page, sample, installs, tm
     result = shell(load + start, tmp_path, bare, 180)
     assert "Hello, Ada!" in result.stdout
     assert "Traceback" not in result.stderr
+    if sample in CAMUNDA7_SAMPLES:
+        with pytest.raises(AssertionError, match=r"first: \. \./cluster\.env"):
+            shell(start.strip().splitlines()[-1], tmp_path, bare, 180)
 
 
 def test_the_tutorial_prints_what_its_comments_say(connect_page, tmp_path):
