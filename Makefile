@@ -301,7 +301,7 @@ bench-engine: setup-development #: Measure the engine against its targets and pe
 bench-camunda7: setup-development #: Compare external tasks with Camunda 7.24.0, which NAME=engine also does (Java, Maven; ARGS='--seconds 10')
 	@$(BIN)/python -m tools.bench.engine --only camunda7 $(ARGS)
 
-bench-cells: setup-development #: Compare several cells with one, and a caller's latency with its floor, which NAME=engine also does (10 minutes)
+bench-cells: setup-development #: Compare several cells with one, and a caller's latency with its floor, which NAME=engine also does (15 minutes)
 	@$(BIN)/python -m tools.bench.engine --only cells,cell-quota,latency $(ARGS)
 
 bench-growth: setup-development #: Compare the engine's CPU time at 1x and 10x the items of each collection (2 minutes; ARGS=join: some)

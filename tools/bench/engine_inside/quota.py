@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from tempfile import mkdtemp
 
-from tools.bench.engine_inside.costs import CALLERS, ENGINE, Cost, Load, compare
+from tools.bench.engine_inside.costs import CALLERS, ENGINE, Cost, Load, compare, settle
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import VIEW, RunningNode
@@ -58,6 +58,7 @@ def find_own_group() -> Path | None:
 @contextmanager
 def _limited(template: RunningNode, size: int, view: str, parent: Path) -> Iterator[list[RunningNode]]:
     with limiting(parent, CORES) as limit, running_cluster(template, size, size, "--view", view) as nodes:
+        settle(nodes)
         limit(nodes)
         yield nodes
 

@@ -19,8 +19,8 @@ _ROLES = (*ENGINE, VIEW)
 _CORES_OF_A_CELL = 0.1
 # Within its quota, a cell needs seconds for its callers' last orders. In a short round, the others would wait for it.
 _LONGER_ROUNDS = 3
-# Leaders return to their nodes in this time.
-_RECOVERY_SECONDS = 30
+# In this time, leaders return to their nodes, and the locks of abandoned jobs expire.
+_RECOVERY_SECONDS = 70
 _OBSERVED_GOALS = {2: None, 4: None, 8: 7.0}
 
 
@@ -76,6 +76,8 @@ def _compare_without_failover(loads: list[tuple[list[RunningNode], Load]], secon
     except* CallFailed:
         print("A call has failed, so the case is measured once more.", flush=True)
     time.sleep(_RECOVERY_SECONDS)
+    # The abandoned orders must not end within the rounds that count.
+    compare(loads, seconds, rounds=0)
     return compare(loads, seconds)
 
 
