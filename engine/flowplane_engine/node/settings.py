@@ -271,8 +271,10 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     if layout.cell_size:
         cells = CellSettings(args.cell_links, secret)
     store = _read_store(parser, args, environment)
-    if args.new_cell and (args.require_data or layout.partition_ids[0] <= layout.message_partitions):
-        parser.error("--new-cell is only for a cell beyond --message-partitions, and without --require-data")
+    if args.new_cell and args.require_data:
+        parser.error("--new-cell starts on an empty folder, so it excludes --require-data")
+    if args.new_cell and layout.partition_ids[0] <= layout.message_partitions:
+        parser.error("--new-cell is for an added cell: set --message-partitions to the cluster's first --partitions")
     if args.from_single_node and not (cluster and args.require_data):
         parser.error("--from-single-node needs --log-servers, and --require-data yes on all nodes")
     webhook_networks = args.webhook_networks or ()

@@ -89,20 +89,9 @@ class DataFolder:
         if not (self.path / "format").exists():
             return
         found = Layout.read(self.path)
-        if not self.layout.keeps_cells_of(found):
-            raise CannotRun(
-                Problem.INVALID_SETTING,
-                f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. "
-                "Cells can only be added, and each new one gets as many partitions as the first has.",
-            )
-        if found.original != self.layout.original:
-            raise CannotRun(
-                Problem.INVALID_SETTING,
-                f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}. A single "
-                "node becomes node 0 with --from-single-node yes. Once a cluster has formed, only the restore of a "
-                "backup changes its number of log servers. To add partitions, which cannot be undone, "
-                f"also give --message-partitions {found.message_partitions}.",
-            )
+        if advice := _explain_mismatch(found, self.layout):
+            mismatch = f"The data in {self.path} belongs to {found}, but the settings are those of {self.layout}."
+            raise CannotRun(Problem.INVALID_SETTING, f"{mismatch} {advice}")
 
     def record_partitions(self, partitions: int) -> None:
         """Have each later start run at least this many partitions, whatever its settings say."""
@@ -181,3 +170,20 @@ class DataFolder:
         if self.is_unproven:
             (self.path / UNPROVEN).unlink()
             sync(self.path)
+
+
+def _explain_mismatch(found: Layout, wanted: Layout) -> str:
+    """Return what to do if the settings do not fit a folder's data, or "" if they do."""
+    if found.cell != wanted.cell:
+        return "Check --data and --node-id. Cells can only be added, and no data moves to another cell."
+    if not wanted.keeps_cells_of(found):
+        return "Cells can only be added, and each new one gets as many partitions as the first has."
+    if found.original == wanted.original:
+        return ""
+    growth = f"To add partitions, which cannot be undone, also give --message-partitions {found.message_partitions}."
+    if (found.replicas, found.node_id) == (wanted.replicas, wanted.node_id):
+        return growth
+    return (
+        "A single node becomes node 0 with --from-single-node yes. Once a cluster has formed, only the restore of a "
+        f"backup changes its number of log servers. {growth}"
+    )

@@ -157,6 +157,7 @@ class Layout:
         node = f"node {self.node_id} of a cluster with {self.replicas} log servers"
         homes = "" if self == self.original else f" --message-partitions {self.message_partitions}"
         if self.cell_size:
-            node = f"node {self.cluster_node_id} in cell {self.cell} ({self.replicas} nodes to a cell)"
+            size = f"{self.replicas} nodes" if self.is_cluster else "one node"
+            node = f"node {self.cluster_node_id} in cell {self.cell} ({size} to a cell)"
             return f"{node}, with --cells {self.cells} --partitions {self.cells * self.cell_size}{homes}"
         return f"{node if self.is_cluster else 'a single node'}, with --partitions {self.partitions}{homes}"

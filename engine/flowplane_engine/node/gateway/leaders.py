@@ -87,7 +87,9 @@ class Leaders:
                 return await self.call_once(partition, name, request, extra_seconds)
             except NotLeader:
                 if time.monotonic() > deadline:
-                    message = f"Partition {partition} has no leader, and nothing was done. Try again soon."
+                    layout = self._node.layout
+                    place = f" in cell {layout.find_cell(partition)}" if layout.cells > 1 else ""
+                    message = f"Partition {partition}{place} has no leader, and nothing was done. Try again soon."
                     raise Refused(message, RpcStatus.UNAVAILABLE) from None
                 await asyncio.sleep(_PAUSE_SECONDS)
 

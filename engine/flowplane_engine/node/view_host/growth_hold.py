@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 _CHECK_SECONDS: Final = 0.5
 _NO_ACTIVE_VIEW: Final = "The history of cell 1 has not started yet."
 _MONITORS: Final = "A cluster with monitors cannot have several cells. Delete the monitors, or go back to one cell."
-_NO_SETTINGS: Final = "The history of cell {} does not have the cluster's settings yet."
+_NO_SETTINGS: Final = "Cell {} does not run yet, or its history has not yet got the cluster's settings."
 _NO_RESTORE_POINT: Final = "The cluster writes a restore point first. If this lasts, check the backup store."
 
 

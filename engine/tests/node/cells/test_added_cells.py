@@ -52,6 +52,21 @@ def test_settings_that_would_move_a_partition_to_another_cell_are_refused(tmp_pa
         open_folder(tmp_path, settings)
 
 
+@pytest.mark.parametrize(
+    ("settings", "advice"),
+    [
+        (Layout(3, cell=2, cell_size=1), r"3\. To add partitions, .* --message-partitions 2\.$"),
+        (Layout(3, message_partitions=2, cell=3, cell_size=1), r"one node to a cell.* Check --data and --node-id\."),
+    ],
+    ids=["no --message-partitions", "another node's id"],
+)
+def test_a_mistake_in_adding_a_cell_gets_the_advice_that_applies(tmp_path, settings, advice):
+    open_folder(tmp_path, Layout(2, cell=2, cell_size=1))
+
+    with pytest.raises(CannotRun, match=advice):
+        open_folder(tmp_path, settings)
+
+
 @pytest.mark.faults
 @pytest.mark.parametrize(("replicas", "sizes"), [(1, [2, 3]), (3, [2])])
 def test_added_cells_take_instances_and_every_instance_gets_its_message(tmp_path, replicas, sizes):
