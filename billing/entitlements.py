@@ -65,7 +65,7 @@ class Capacity:
         if not self.fits(more_mib):
             raise LimitReached(
                 f"Your plan includes {self.limit_mib:,} MiB of {self.resource}. You use {self.used_mib:,} MiB, and "
-                f"this needs {more_mib:,} MiB more. Shrink or delete a cluster, or request a larger plan.",
+                f"this needs {more_mib:,} MiB more. Shrink or delete a cluster, or ask an operator for a larger plan.",
                 limit=self.limit_mib,
                 used=self.used_mib,
                 resource=f"{self.resource}_mib",

@@ -101,7 +101,8 @@ def _cell_refusal(data: DataLayout, size: Layout) -> str:
     if size.cells == 1 or requested == current:
         return ""
     advice = "Choose a size with more cells of the same shape."
-    if data.cells == 1:
+    can_take_shape = requested[0] >= data.partitions and data.replication_factor in (1, size.replication_factor)
+    if data.cells == 1 and can_take_shape:
         advice = "First resize it to a single cell of the new shape, or choose another size."
     return (
         f"A resize to several cells keeps the shape of a cell, which is {_describe_cell(*current)}. The cells of that "
@@ -140,7 +141,7 @@ def fits_cells(data: DataLayout, partitions: int, cells: int) -> bool:
 
 def restore_refusal(data: DataLayout, partitions: int, cells: int, release: str) -> str:
     """Return why this release cannot run a backup's data on this many partitions, or "". Nodes do not matter."""
-    if partitions < data.partitions:
+    if partitions < data.partitions and data.cells == 1:
         return f"The backup has {data.partitions} partitions, so choose a size with at least as many."
     if not fits_cells(data, partitions, cells):
         each = _name_partitions(data.partitions // data.cells)

@@ -76,6 +76,15 @@ def upload(user, monitor, content):
     return user.post(f"{monitor}/model", {"file": SimpleUploadedFile("mine.bpmn", content)})
 
 
+def test_a_cluster_with_several_cells_offers_no_monitor(user, view, orders):
+    Cluster.objects.filter(pk=orders.row.pk).update(size="multicore-8")
+
+    text = text_of(user, f"{view}/monitors")
+
+    assert "Monitors need a cluster of one cell, and this cluster has 8." in text
+    assert "Create monitor" not in text
+
+
 def test_a_monitor_is_made_from_what_the_cluster_has_seen_and_joins_both_sides(user, view, view_engine):
     view_engine.deploy(process := unique("packing"))
     key = view_engine.start(process, order="key-3")

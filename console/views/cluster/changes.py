@@ -167,7 +167,7 @@ CHOICES = {
         "Address, credentials, processes and instances are kept. The preview shows whether there is any downtime.",
         Change.RESIZE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
-        empty_message="No other size has this cluster’s replication factor and at least its partitions.",
+        empty_message="No other size has this cluster’s replication factor, and at least its partitions and cells.",
     ),
     "upgrade": ChoicePage(
         "Upgrade", "Upgrade cluster",

@@ -26,7 +26,8 @@ _HISTORY_ORDER = (
     HistoryState.KEPT,
 )
 _CUT_OFF = with_note(
-    "It cannot reach all other cells. If that lasts, an operator must act.", "Check the network between the cells."
+    "It cannot reach all other cells. That is normal while nodes start. If it lasts, an operator must act.",
+    "Check the network between the cells.",
 )
 _MESSAGE_RANKS = {
     **{status.message: -1 for status in NodeStatus if status.is_fault},

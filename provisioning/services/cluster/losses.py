@@ -118,14 +118,15 @@ def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ..
 
 def _describe_growth(row: Cluster, changes: Changes) -> tuple[str, ...]:
     pause = (_CONVERSION_PAUSE,) if "replication_factor" in changes else ()
-    monitors = (_NO_MONITORS,) if "cells" in changes else ()
+    monitors = (_NO_MONITORS,) if "cells" in changes and row.cells_with_data == 1 else ()
     return (*pause, *monitors, *(_describe_messages(row) if "partitions" in changes else ()))
 
 
 def _describe_messages(row: Cluster) -> tuple[str, ...]:
     homes = "partition 1" if row.message_partitions == 1 else f"partitions 1 to {row.message_partitions}"
     warning = (
-        f"Only new instances use the added partitions. Messages, and the instances that they start, stay on {homes}."
+        f"Only new instances use the added partitions. Messages stay on {homes}. So do the instances that are started "
+        "by a message, with an idempotency key, in the console or with flowctl."
     )
     return (warning,) if row.desired_partitions > row.message_partitions else ()
 

@@ -99,6 +99,7 @@ def test_the_built_in_sizes_grow_into_each_other(alice, create, sizes):
         ("2x3", "resilient-6", "It has 2 cells, and none can be removed."),
         ("2x1", "2x3", "Choose a size with more cells of the same shape."),
         ("small", "2x3", "First resize it to a single cell of the new shape"),
+        ("resilient", "multicore-8", "Choose a size with more cells of the same shape."),
         ("resilient-plus", "2x3", "It has more nodes than replicas"),
     ],
 )

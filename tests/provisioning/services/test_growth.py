@@ -62,6 +62,7 @@ def test_one_node_stops_to_become_three_and_then_rolls_to_more_partitions(region
     preview = services.preview(services.resize_cluster, **target, size="resilient-6")
     assert (preview.is_reversible, preview.interrupts_engine, preview.changes["partitions"]) == (False, False, [3, 6])
     assert "stay on partition 1" in preview.warnings[0]
+    assert "with an idempotency key" in preview.warnings[0]
     services.resize_cluster(**target, size="resilient-6")
     assert settle(cluster, region) == ("resilient-6", 3, 6, 1)
 
