@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from provisioning.domain.spec import BackupRef, DesiredData
+from tests.e2e.clusters import mark_time
 from tests.kubernetes import eventually
 from tests.provisioning.backends.conftest import SMALL, THREE_NODES
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS, converge, with_retries
@@ -13,6 +14,7 @@ from tests.provisioning.backends.contract_harnesses import (
     BACKENDS,
     back_up,
     client,
+    find_nodes,
     new_cluster,
     open_harness,
     reconcile_fully,
@@ -40,7 +42,7 @@ def ledger(harness):
 
 @pytest.fixture(scope="module")
 def cluster(harness, ledger):
-    """A cluster that has got its second cell under load."""
+    """A cluster that has got its second cell under load and kills."""
     with new_cluster(harness, size=ONE_CELL) as first:
         reconcile_fully(harness, first)
         growing = replace(first, size=TWO_CELLS, requires_data=True, message_partitions=1, new_cells=1)
@@ -52,10 +54,19 @@ def cluster(harness, ledger):
             retried(engine.deploy)
             with ledger.under_load(engine):
                 converge(harness.backend, growing, harness.next_token, lambda observed: observed.node(3).running)
+                kill_in_both_cells(growing)
                 assert reconcile_fully(harness, growing).open_partitions == 2
         grown = replace(growing, new_cells=0)
         reconcile_fully(harness, grown)
         yield grown
+
+
+def kill_in_both_cells(cluster):
+    """Kill the node that has run longest, and the one that has started last."""
+    assert eventually(lambda: len(find_nodes(cluster)) > ONE_CELL.nodes, seconds=TIMEOUT_SECONDS)
+    oldest, *_, newest = sorted(find_nodes(cluster), key=lambda process: process.create_time())
+    oldest.kill()
+    newest.kill()
 
 
 def count_started(harness, cluster):
@@ -88,6 +99,31 @@ def test_a_single_node_gets_a_second_cell_and_both_are_upgraded(harness):
         assert [node.release for node in reconcile_fully(harness, upgraded).nodes] == 2 * [NEXT.version]
 
         with client(harness, upgraded) as engine:
+            ledger.check(engine)
+
+
+def test_two_cells_are_restored_to_a_time(harness):
+    ledger = Ledger()
+    long_ago = datetime(2000, 1, 1, tzinfo=UTC)
+    with new_cluster(harness, size=replace(SMALL, cells=2, nodes=2, partitions=2), archives_log=True) as desired:
+        reconcile_fully(harness, desired)
+        with client(harness, desired) as engine:
+            retried(engine.deploy)
+        archive = harness.backend.archive(desired.cluster_id)
+        assert eventually(lambda: archive.range(not_before=long_ago), seconds=TIMEOUT_SECONDS)
+        fill_both_cells(harness, desired, ledger)
+        as_of = datetime.fromisoformat(mark_time())
+        counts = count_started(harness, desired)
+        with client(harness, desired) as engine:
+            ledger.copy().create(engine, 4)
+        back_up(harness, desired, 1)
+
+        archive.pin(archive.find(as_of, not_before=long_ago), 2)
+        restored = replace(desired, data=DesiredData(1, BackupRef(desired.cluster_id, 2)))
+        reconcile_fully(harness, restored)
+
+        assert count_started(harness, restored) == counts
+        with client(harness, restored) as engine:
             ledger.check(engine)
 
 

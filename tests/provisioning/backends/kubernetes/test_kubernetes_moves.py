@@ -93,7 +93,7 @@ def is_cleared(row):
     return not row.moves.filter(has_old_engine=True).exists()
 
 
-@pytest.mark.parametrize("size", ["small", "resilient"])
+@pytest.mark.parametrize("size", ["small", "resilient", "resilient-2-cells"])
 def test_pods_move_and_are_recovered(regions_in_pods, kubernetes, size):
     customer, ledger = Customer(make_person(), "near", 400), Ledger()
     row = customer.healthy(size=size, stage="prod")
