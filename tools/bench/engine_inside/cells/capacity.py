@@ -36,8 +36,9 @@ class CellCase:
 
 _OF_FOUR_CELLS = (
     CellCase("4 cells of 3 nodes", Load(), 3.6, 1.1),
-    CellCase("4 cells of 3 nodes, a message for each order", Load(has_message=True), 2.7, 1.4),
     CellCase("4 cells of 3 nodes, all clients on one node", Load(is_on_one_node=True)),
+    # This comes last, because its messages expire for another 40 s, which would count for the next case.
+    CellCase("4 cells of 3 nodes, a message for each order", Load(has_message=True), 2.7, 1.4),
 )
 _GROWN = CellCase("1 cell grown to 2", Load(), 1.9)
 
