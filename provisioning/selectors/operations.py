@@ -63,6 +63,11 @@ class StepDetail:
     seconds: float | None
     attempts: int
 
+    @property
+    def was_retried(self) -> bool:
+        """Whether the step has been tried again. Some steps, such as a rolling restart, always act several times."""
+        return self.attempts > 1 and self.kind not in verdicts.REPEATING_STEPS
+
 
 @dataclass(frozen=True, slots=True)
 class OperationDetail:

@@ -189,6 +189,16 @@ def test_a_step_shows_what_it_waits_for(browser: Browser, alice: Person, orders:
     assert 'state moves">In progress<' in text
 
 
+@pytest.mark.parametrize(("kind", "is_shown"), [(StepKind.PREPARE_RELEASE, True), (StepKind.ROLLING_RESTART, False)])
+def test_the_nodes_of_a_rolling_restart_are_not_shown_as_attempts(browser, alice, orders, kind, is_shown):
+    step = OperationStep.objects.filter(operation__cluster=orders.row, kind=StepKind.PREPARE_RELEASE)
+    assert step.update(kind=kind, state="running", attempts=6) == 1
+
+    text = browser(alice).get(page("cluster_live", orders.row.pk)).text
+
+    assert ("Attempt 6" in text) is is_shown
+
+
 @pytest.mark.parametrize("change", ["suspend", "revoke-access"])
 def test_a_change_shows_a_preview_first(browser: Browser, alice: Person, orders: ClusterDetail, change: str) -> None:
     session, url = browser(alice), page(f"cluster_{change}", orders.row.pk)
