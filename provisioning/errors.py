@@ -137,7 +137,7 @@ class ViewUnavailable(ControlPlaneError):
 
 
 class NoView(ViewUnavailable, Conflict):
-    """The cluster's engine has no history."""
+    """The cluster's engine has no history, or does not offer this feature with its release or with several cells."""
 
     code = "no_view"
 
