@@ -123,6 +123,12 @@ def test_a_growth_that_cannot_succeed_touches_nothing(alice, region, create, obs
     assert (reloaded(cluster).size_id, reloaded(cluster).partitions, region.verbs()) == ("resilient", 3, [])
 
 
+@pytest.mark.parametrize(("size", "is_warned"), [("small", True), ("2x1", False)])
+def test_only_a_cluster_that_can_have_monitors_is_warned_about_them(alice, create, size, is_warned):
+    preview = services.preview(services.resize_cluster, **target(alice, create(size)), size="3x1")
+    assert any("cannot have monitors" in warning for warning in preview.warnings) is is_warned
+
+
 def test_a_growth_needs_the_engines_word_about_monitors(alice, region, create):
     cluster = create("small")
     region.has_monitors = None
@@ -165,7 +171,7 @@ def test_a_copy_keeps_each_partition_in_its_cell(alice, create):
     resize(alice, cluster, "2x1")
     after = create_backup(alice, cluster)
 
-    for size in ("resilient", "2x3"):
+    for size in ("small", "resilient", "2x3"):
         assert (
             "2 cells with 1 partition each" in expect_error(create, size=size, name="a", from_backup=after.pk).message
         )

@@ -71,6 +71,14 @@ def test_requests_wait_for_a_lost_cell_in_both_directions(cluster, lost, left):
     assert list_paid(cluster, in_lost_cell | waiting) == in_lost_cell | waiting
 
 
+def test_a_call_for_an_instance_in_a_lost_cell_names_that_cell(cluster):
+    (key,) = start_orders(cluster, [0], on=2, home=2)
+    cluster.kill_cell(2)
+
+    with Rest(cluster.nodes[0].port) as rest:
+        assert_refused(rest.send("POST", f"process-instances/{key}/cancellation"), 503, "in cell 2 has no leader")
+
+
 def test_a_message_outlasts_its_time_to_live_while_its_subscription_is_held_up(cluster):
     cluster.kill_cell(2)
     orders = start_orders(cluster, range(2), on=1, home=2)

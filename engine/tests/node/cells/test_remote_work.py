@@ -17,6 +17,18 @@ from flowplane_engine.core.waits import backlogs
 backlogs.MESSAGES_AT_ONCE = 1
 main()
 """
+LOGGED_HEAD_STARTS = """
+import sys
+from flowplane_engine.__main__ import main
+from flowplane_engine.node.exchange import job_offers
+list_offers = job_offers._list_offers
+def log_and_list_offers(replica, served):
+    if job_offers.digest_job_type("kept") in served:
+        print("head_start", file=sys.stderr, flush=True)
+    return list_offers(replica, served)
+job_offers._list_offers = log_and_list_offers
+main()
+"""
 
 
 @pytest.fixture(scope="module")
@@ -61,6 +73,21 @@ def test_late_completions_of_another_cells_jobs_count(cluster):
         time.sleep(0.35)
         assert cluster.complete(job)
     stream.cancel()
+
+
+def test_a_worker_at_a_follower_gets_its_cells_head_start(tmp_path):
+    with Cells(tmp_path, replicas=3, program=("-c", LOGGED_HEAD_STARTS)) as cluster:
+        cluster.deploy(process(start(), service_task("work", "kept"), end()))
+        leader, *_ = cluster.cell(1).wait_until_healthy().values()
+        follower = (leader + 1) % 3
+        others = [cluster.nodes[it] for it in cluster.nodes_of(1) if it != follower]
+
+        def is_known_to_the_leader():
+            cluster.poll("kept", wait_ms=500, node_id=follower)
+            cluster.create_on(1)
+            return any("head_start" in node.errors for node in others)
+
+        cluster.wait_until(is_known_to_the_leader)
 
 
 def test_a_backlog_of_messages_reaches_another_cell_without_further_commands(cluster):

@@ -160,6 +160,22 @@ def test_a_wrong_layout(options, words, capsys):
     assert words in capsys.readouterr().err
 
 
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ([], "set --message-partitions"),
+        (["--message-partitions", "1", "--require-data", "yes"], "excludes --require-data"),
+    ],
+)
+def test_wrong_options_for_a_new_cell(options, words, capsys):
+    arguments = ["--data", "here", *CELLS, "--node-id", "1", "--new-cell", "yes", *options]
+
+    with pytest.raises(SystemExit, match="2"):
+        read_settings(arguments, {"FLOWPLANE_ENGINE_CLUSTER_SECRET": "s" * 64})
+
+    assert words in capsys.readouterr().err
+
+
 def test_a_polling_worker_gets_the_jobs_of_all_partitions_in_rotation(node):
     node.deploy()
     for _ in range(12):
