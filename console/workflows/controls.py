@@ -99,7 +99,10 @@ def limits_change(page: ViewPage) -> HttpResponse:
             form.add_error(None, error.message)
         else:
             return _finish(page, "The limits were changed.")
-    return page.render("limits_change", {"form": form, "memory_limit": answer["use"]["memory_limit"]}, status_of(form))
+    use = answer["use"]
+    # The engine adds up one node of each cell, but an instance or a message must fit on a single node.
+    memory_limit = (use["memory_limit"] or 0) // use.get("cell_count", 1)
+    return page.render("limits_change", {"form": form, "memory_limit": memory_limit}, status_of(form))
 
 
 @require_http_methods(["GET", "POST"])

@@ -47,7 +47,7 @@ def summary(page: ViewPage) -> HttpResponse:
     answer = _ask(page, "overview")
     context: Json = {"overview": answer, "is_refused": bool(_explain_refusal(page, "overview"))}
     if answer:
-        context |= {"started": count_latest_starts(answer["by_minute"]), "gauges": _read_gauges(page)}
+        context |= {"started": count_latest_starts(answer["by_minute"]), **_read_capacity(page)}
     return page.render("summary", context)
 
 
@@ -55,12 +55,16 @@ def summary(page: ViewPage) -> HttpResponse:
 @view_page()
 def capacity(page: ViewPage) -> HttpResponse:
     """Render the gauges for memory and disk."""
-    return page.render("capacity", {"gauges": _read_gauges(page), "refusal": _explain_refusal(page, "capacity")})
+    return page.render("capacity", {**_read_capacity(page), "refusal": _explain_refusal(page, "capacity")})
 
 
-def _read_gauges(page: ViewPage) -> list[CapacityGauge]:
+def _read_capacity(page: ViewPage) -> Json:
     if (use := _ask(page, "capacity")) is None:
-        return []
+        return {"gauges": [], "missing_cells": []}
+    return {"gauges": _make_gauges(page, use), "missing_cells": use.get("missing_cells", [])}
+
+
+def _make_gauges(page: ViewPage, use: Json) -> list[CapacityGauge]:
     size, short = page.cluster.row.size, {name.partition("_")[0] for name in use["shortages"]}
     memory = (use["memory_limit"] or 0) // _MIB or size.memory_mib
     # In a local region, the free space is that of the whole machine.

@@ -89,7 +89,7 @@ def _read_figures(read: Callable[[str], Json]) -> Iterator[Metric]:
     with suppress(NoView):  # an earlier release has all the rest
         capacity = read("capacity")
         for member, (name, text) in _CAPACITY.items():
-            yield _one(name, f"{text}, on the node that answered", capacity[member])
+            yield _one(name, f"{text}, on a node of the fullest cell", capacity[member])
 
 
 def _describe_jobs(types: list[Json]) -> Iterator[Metric]:

@@ -134,7 +134,7 @@ class MessageUse(msgspec.Struct):
 
 
 class ResourceUse(msgspec.Struct):
-    """What takes a node's memory and disk, in bytes. The lists have the largest first."""
+    """What takes the memory and disk of one node in each of `cell_count` cells, in bytes, with the largest first."""
 
     memory_size: int
     memory_limit: int | None
@@ -147,6 +147,7 @@ class ResourceUse(msgspec.Struct):
     disk_sizes: dict[str, int]
     document_count: int = 0
     documents_size: int = 0
+    cell_count: int = 1
 
 
 class Progress(msgspec.Struct, tag="Progress"):

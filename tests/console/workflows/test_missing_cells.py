@@ -30,6 +30,7 @@ def test_nothing_passes_for_complete_while_a_cell_is_down(browser, api, alice, o
     first, second = (ViewEngine(tmp_path_factory.mktemp("cell")) for _ in range(2))
     second.audience_id = first.audience_id
     layout = {"cells": 2, "partitions": 2, "cell-links": f"127.0.0.1:{free_port()},127.0.0.1:{free_port()}"}
+    layout["memory-limit"] = 400
     user, client, view = browser(alice), api(alice), f"{page('cluster', orders.row.pk)}/view"
 
     def read_freshness():
@@ -46,7 +47,12 @@ def test_nothing_passes_for_complete_while_a_cell_is_down(browser, api, alice, o
             assert {row["Instance"] for row in rows} >= set(keys.values())
             assert client.get(f"/api/v1{view}/{FILES[1]}").status_code == 200
             assert "does not answer" not in text_of(user, f"{view}/instances/{keys[2]}")
+            assert "of their 800.0 MB of memory" in text_of(user, f"{view}/limits").replace("\xa0", " ")
+            assert "is full at 400.0 MB" in text_of(user, f"{view}/limits/change").replace("\xa0", " ")
+            assert "leave out" not in text_of(user, f"{view}/capacity")
 
+        assert "The gauges leave out cell 2" in text_of(user, f"{view}/capacity")
+        assert "without cell 2" in text_of(user, f"{view}/summary")
         assert read_freshness()["missing_cells"] == [2]
         for path in (*PAGES, f"instances/{keys[1]}"):
             assert "The history of cell 2 does not answer" in text_of(user, f"{view}/{path}"), path

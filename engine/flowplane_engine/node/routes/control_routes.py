@@ -24,6 +24,7 @@ from flowplane_engine.node.rest.request import read_view_response
 from flowplane_engine.node.routes import cluster_variable_routes, job_limit_routes, model_routes, upload_routes
 from flowplane_engine.node.routes import control_schemas as schemas
 from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
+from flowplane_engine.node.routes.capacity_reports import CAPACITY_TOPIC, report_fullest, serve_capacity
 from flowplane_engine.node.routes.migration_checks import CHECK_TOPIC, serve_check
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.routes.other_cells import ask_cell, list_other_cells, refuse_unreached
@@ -85,6 +86,7 @@ class ControlRoutes:
         self._node = node
         self._parts = handlers, node, resources, runs_connectors, CancellationReporter(view)
         node.cells.serve(_ROUTE_TOPIC, self._serve_cell)
+        node.cells.serve(CAPACITY_TOPIC, partial(serve_capacity, node, resources))
         node.cells.serve(CHECK_TOPIC, partial(serve_check, node))
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
@@ -141,14 +143,7 @@ async def get_capacity(request: GatewayRequest) -> schemas.NodeCapacity:
 
     Unlike `limits`, it reads no instance, so you can poll it.
     """
-    capacity = request.node.capacity
-    return {
-        "memory_size": capacity.memory_bytes,
-        "memory_limit": capacity.full_bytes,
-        "disk_size": request.resources.measure_disk(),
-        "disk_free_size": capacity.disk.free_bytes,
-        "shortages": request.resources.name_all_shortages(),
-    }
+    return await report_fullest(request.node, request.resources)
 
 
 @route("GET", "limits", spread=Spread.FIRST_CELL)

@@ -1,6 +1,6 @@
 """The requests and responses about limits, pauses and removals."""
 
-from typing import Annotated, TypeAlias, TypedDict
+from typing import Annotated, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 from msgspec import UNSET, UnsetType
@@ -63,13 +63,14 @@ class Limits(TypedDict):
 
 
 class NodeCapacity(TypedDict):
-    """The bytes of the node that answers, and the shortages of any node. The nodes of a cell hold the same data."""
+    """The bytes of a node in the fullest cell, and the shortages of any node. `missing_cells` have not answered."""
 
     memory_size: int
     memory_limit: int | None
     disk_size: int
     disk_free_size: int
     shortages: list[str]
+    missing_cells: NotRequired[list[int]]
 
 
 class LimitsWithUse(Limits):

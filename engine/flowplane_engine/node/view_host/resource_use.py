@@ -220,6 +220,7 @@ def _add_uses(uses: list[ResourceUse]) -> ResourceUse:
         disk_sizes=dict(disk_sizes.most_common()),
         document_count=sum(use.document_count for use in uses),
         documents_size=sum(use.documents_size for use in uses),
+        cell_count=len(uses),
     )
 
 
