@@ -23,6 +23,7 @@ class GrowthPoints:
         self._growth = node.growth
         self._layout = node.layout
         self._archived_partitions: int | None = None
+        self._asked_at = -math.inf
         self._fresh_until = -math.inf
         self._was_slow = False
         # When to try again, by the number of partitions.
@@ -55,11 +56,14 @@ class GrowthPoints:
     def note_attempt(self, partitions: int, seconds: float, *, is_written: bool) -> None:
         """Note the end of a restore point that has begun with so many partitions, and let a waiting growth go on."""
         self._was_slow = is_written and seconds > _SLOW_SECONDS and not self._was_slow
-        if self.is_needed and not self._was_slow:
+        # A restore point that began before the growth asked for one lacks the latest commands.
+        was_early = is_written and monotonic() - seconds < self._asked_at
+        needs_another = self._was_slow or was_early
+        if self.is_needed and not needs_another:
             self._retry_at[partitions] = monotonic() + _RETRY_SECONDS
         if is_written:
             self._archived_partitions = partitions
-        if is_written and not self._was_slow:
+        if is_written and self._growth.awaits_restore_point and not needs_another:
             self._fresh_until = monotonic() + _FRESH_SECONDS
             self._growth.awaits_restore_point = False
             self._growth.add_next()
@@ -68,5 +72,7 @@ class GrowthPoints:
         """Once the chain has ended, all further partitions follow at once, which keeps the gap short."""
         is_within_cell = self._growth.recorded % self._layout.cell_size != 0
         may_grow = is_within_cell or self._has_grown or monotonic() < self._fresh_until
+        if not may_grow and not self._growth.awaits_restore_point:
+            self._asked_at = monotonic()
         self._growth.awaits_restore_point = not may_grow
         return may_grow
