@@ -17,6 +17,7 @@ from embedded.files import write_atomically
 from embedded.home import locate, prepare_cache
 from embedded.processes import run, run_as_command
 from embedded.setup import CHECKOUT, VENV, set_up
+from tests.runner.go_programs import build_go_programs
 from tests.runner.parts import TESTBED, Part, plan_parts, plan_promises, plan_quick_parts, run_parts
 from tests.runner.suites import FURTHER, KUBERNETES, QUICK, SUITES, Suite
 from tests.runner.summary import Result, count, describe_results, describe_time, read_result
@@ -68,6 +69,8 @@ def prepare(suites: Sequence[Suite]) -> None:
         raise SetupError(f"The Kubernetes suite needs root. All other tests run with: make test-all NAME='{others}'")
     for suite in suites:
         set_up(suite.name)
+        if suite.name == "servers":
+            build_go_programs()
     if needs_testbed:
         print("Building the testbed. The first time, that takes about 10 minutes.", flush=True)
         run([*TESTBED, "build"], purpose="Building the testbed", cwd=CHECKOUT)
