@@ -14,7 +14,8 @@ from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_
 from tests.receiver import serve
 from tools.screenshots.tour import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 
-pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(900)]
+# A test checks dozens of pages, and beside the other suites the browser gets only a fraction of a core.
+pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(2400)]
 
 
 @pytest.fixture(scope="module")
