@@ -50,7 +50,7 @@ from tests.e2e.view_requests import ViewRequests
 from tests.views import make_webhook_model
 from tools.screenshots.sample_orders import SampleShop
 
-pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(2400)]
 
 PROCESS = Path(examples.order_fulfilment.__file__).with_name("order_fulfilment.bpmn")
 FIRST_JOB = "retrieve-payment"

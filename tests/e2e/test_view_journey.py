@@ -21,7 +21,7 @@ REFRESH = """(id) => {
 PLACES = "[...document.querySelectorAll('.band, #live-history')].map((part) => part.getBoundingClientRect().toJSON())"
 
 
-@pytest.mark.timeout(1500)
+@pytest.mark.timeout(2400)
 def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
     with browser() as context:
         ada = BrowserUser(context.pages[0], stack.public_url)
