@@ -55,15 +55,16 @@ class GrowthPoints:
 
     def note_attempt(self, partitions: int, seconds: float, *, is_written: bool) -> None:
         """Note the end of a restore point that has begun with so many partitions, and let a waiting growth go on."""
-        self._was_slow = is_written and seconds > _SLOW_SECONDS and not self._was_slow
         # A restore point that began before the growth asked for one lacks the latest commands.
         was_early = is_written and monotonic() - seconds < self._asked_at
+        was_asked_for = is_written and self._growth.awaits_restore_point and not was_early
+        self._was_slow = was_asked_for and seconds > _SLOW_SECONDS and not self._was_slow
         needs_another = self._was_slow or was_early
         if self.is_needed and not needs_another:
             self._retry_at[partitions] = monotonic() + _RETRY_SECONDS
         if is_written:
             self._archived_partitions = partitions
-        if is_written and self._growth.awaits_restore_point and not needs_another:
+        if was_asked_for and not self._was_slow:
             self._fresh_until = monotonic() + _FRESH_SECONDS
             self._growth.awaits_restore_point = False
             self._growth.add_next()

@@ -7,13 +7,26 @@ from flowplane_engine.node.backup.cells import growth_point
 from flowplane_engine.storage.layout import Layout
 
 
-@pytest.mark.parametrize("is_uploading", [False, True], ids=["just written", "still uploading"])
-def test_a_growth_does_not_rely_on_an_earlier_restore_point(monkeypatch, is_uploading):
+@pytest.fixture
+def clock(monkeypatch):
     clock = SimpleNamespace(now=100)
     monkeypatch.setattr(growth_point, "monotonic", lambda: clock.now)
-    growth = SimpleNamespace(recorded=1, awaits_restore_point=False, add_next=lambda: None)
+    return clock
+
+
+@pytest.fixture
+def growth():
+    return SimpleNamespace(recorded=1, awaits_restore_point=False, add_next=lambda: None)
+
+
+@pytest.fixture
+def points(growth):
     layout = Layout(2, message_partitions=1, cell_size=1)
-    points = growth_point.GrowthPoints(SimpleNamespace(growth=growth, layout=layout))
+    return growth_point.GrowthPoints(SimpleNamespace(growth=growth, layout=layout))
+
+
+@pytest.mark.parametrize("is_uploading", [False, True], ids=["just written", "still uploading"])
+def test_a_growth_does_not_rely_on_an_earlier_restore_point(clock, growth, points, is_uploading):
     if is_uploading:
         assert not growth.ask_archive()
 
@@ -29,4 +42,22 @@ def test_a_growth_does_not_rely_on_an_earlier_restore_point(monkeypatch, is_uplo
     clock.now = 104
     points.note_attempt(1, seconds=2, is_written=True)
 
+    assert growth.ask_archive()
+
+
+@pytest.mark.parametrize("is_uploading", [False, True], ids=["just written", "still uploading"])
+def test_a_growth_repeats_its_own_slow_restore_point_once(clock, growth, points, is_uploading):
+    if is_uploading:
+        assert not growth.ask_archive()
+    clock.now = 101
+    points.note_attempt(1, seconds=30, is_written=True)
+    assert not growth.ask_archive()
+
+    clock.now = 132
+    points.note_attempt(1, seconds=30, is_written=True)
+    assert not growth.ask_archive()
+    assert points.is_due
+
+    clock.now = 163
+    points.note_attempt(1, seconds=30, is_written=True)
     assert growth.ask_archive()
