@@ -87,9 +87,15 @@ def _read_figures(read: Callable[[str], Json]) -> Iterator[Metric]:
     yield _by(["reason"], "problems", "Open problems", Counter((it["reason"],) for it in stalls))
     yield from _describe_jobs(read("job-types")["items"])
     with suppress(NoView):  # an earlier release has all the rest
-        capacity = read("capacity")
-        for member, (name, text) in _CAPACITY.items():
-            yield _one(name, f"{text}, on a node of the fullest cell", capacity[member])
+        yield from _describe_capacity(read("capacity"))
+
+
+def _describe_capacity(capacity: Json) -> Iterator[Metric]:
+    # The cell that has not answered may be the fullest.
+    if capacity.get("missing_cells"):
+        return
+    for member, (name, text) in _CAPACITY.items():
+        yield _one(name, f"{text}, on a node of the fullest cell", capacity[member])
 
 
 def _describe_jobs(types: list[Json]) -> Iterator[Metric]:

@@ -1,8 +1,11 @@
 """Pages and the API say which cell they lack. Files and metrics cannot, so they are refused."""
 
+from contextlib import ExitStack
+
 import pytest
 
 from embedded.http_client import wait_for
+from provisioning.workflows import metrics, reads
 from tests.closing.steps import read_download
 from tests.console.pages import page, text_of
 from tests.provisioning.rows import make_healthy
@@ -36,9 +39,13 @@ def test_nothing_passes_for_complete_while_a_cell_is_down(browser, api, alice, o
     def read_freshness():
         return client.get(f"/api/v1{view}/instances").json()["view"]
 
+    def scrape():
+        return client.get(f"/api/v1{view}/metrics").content.decode()
+
     with first.running(further_options=layout | {"node-id": 0}):
         first.serve(make_healthy(orders.row))
-        with second.running(further_options=layout | {"node-id": 1}):
+        with ExitStack() as second_cell:
+            second_cell.enter_context(second.running(further_options=layout | {"node-id": 1}))
             wait_for(lambda: read_freshness()["state"] == "current" or None, seconds=200, what="The second cell")
             first.deploy("shop")
             keys = start_in_both_cells([first, second])
@@ -49,7 +56,20 @@ def test_nothing_passes_for_complete_while_a_cell_is_down(browser, api, alice, o
             assert "does not answer" not in text_of(user, f"{view}/instances/{keys[2]}")
             assert "of their 800.0 MB of memory" in text_of(user, f"{view}/limits").replace("\xa0", " ")
             assert "is full at 400.0 MB" in text_of(user, f"{view}/limits/change").replace("\xa0", " ")
-            assert "leave out" not in text_of(user, f"{view}/capacity")
+            wait_for(
+                lambda: "leave out" not in text_of(user, f"{view}/capacity") or None, seconds=60, what="The gauges"
+            )
+            wait_for(lambda: "\nflowplane_cluster_node_disk_bytes " in scrape() or None, seconds=60, what="The metrics")
+
+            def stop_cell_before_capacity(actor, cluster, path, **options):
+                if path == "capacity":
+                    second_cell.close()
+                return reads.query(actor, cluster, path, **options)
+
+            monkeypatch.setattr(metrics, "query", stop_cell_before_capacity)
+            interrupted = scrape()
+            assert "\nflowplane_cluster_active_instances " in interrupted
+            assert "flowplane_cluster_node_" not in interrupted
 
         assert "The gauges leave out cell 2" in text_of(user, f"{view}/capacity")
         assert "without cell 2" in text_of(user, f"{view}/summary")
@@ -62,6 +82,6 @@ def test_nothing_passes_for_complete_while_a_cell_is_down(browser, api, alice, o
         for path in (*FILES, f"instances/{keys[2]}"):
             refused = client.get(f"/api/v1{view}/{path}")
             assert (refused.status_code, b"cell 2" in refused.content) == (503, True), path
-        metrics = client.get(f"/api/v1{view}/metrics").content.decode()
-        assert 'state="unreachable"} 1' in metrics
-        assert "active_instances" not in metrics
+        scraped = scrape()
+        assert 'state="unreachable"} 1' in scraped
+        assert "active_instances" not in scraped

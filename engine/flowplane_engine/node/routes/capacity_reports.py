@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
 
 CAPACITY_TOPIC: Final = "capacity"
+# The console waits two seconds for its gauges, and should still get those of the cells that answer.
+_ANSWER_SECONDS: Final = 1.0
 
 
 async def report_fullest(node: Node, resources: ResourceMeter) -> NodeCapacity:
@@ -44,7 +46,7 @@ async def serve_capacity(node: Node, resources: ResourceMeter, _content: bytes) 
 
 async def _ask(node: Node, cell: int) -> NodeCapacity | None:
     try:
-        return await ask_cell(node, cell, CAPACITY_TOPIC, None, NodeCapacity)
+        return await ask_cell(node, cell, CAPACITY_TOPIC, None, NodeCapacity, seconds=_ANSWER_SECONDS)
     except Refused:
         return None
 

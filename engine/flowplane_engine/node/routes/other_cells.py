@@ -28,10 +28,12 @@ def refuse_unreached(cell: int) -> Refused:
     return Refused(f"Cell {cell} does not answer, and nothing was done. Try again soon.", RpcStatus.UNAVAILABLE)
 
 
-async def ask_cell(node: Node, cell: int, topic: str, question: object, kind: type[_Result]) -> _Result:
+async def ask_cell(
+    node: Node, cell: int, topic: str, question: object, kind: type[_Result], *, seconds: float = _SECONDS
+) -> _Result:
     """Return what a node of the cell answers on a topic. Raises `Refused`."""
     try:
-        content = await node.cells.ask_cell(cell, topic, msgspec.msgpack.encode(question), _SECONDS)
+        content = await node.cells.ask_cell(cell, topic, msgspec.msgpack.encode(question), seconds)
     except NotLeader:
         raise refuse_unreached(cell) from None
     except Unavailable as error:
