@@ -1,8 +1,10 @@
 """The control plane has the contract that the engine's routes declare."""
 
 import json
+import subprocess
 from pathlib import Path
 
+import pytest
 from flowplane_engine.contract_file import build_contract
 from flowplane_engine.node.camunda7.service import load_table
 from flowplane_engine.node.routes import control_routes
@@ -12,11 +14,24 @@ from flowplane_engine.protocol.routes.declaration import Process, Spread
 from flowplane_engine.protocol.routes.exported import VIEW_ROUTES_FILE, encode_routes
 from flowplane_engine.view.routes import ROUTES
 from msgspec.msgpack import decode
+from tests.formats.recorded import LAST_COMMITS
+
+CONTRACT = "provisioning/workflows/contract.json"
+REPOSITORY = Path(__file__).parents[2]
 
 
 def test_the_exported_contract_is_current():
-    exported = json.loads((Path(__file__).parents[2] / "provisioning/workflows/contract.json").read_bytes())
+    exported = json.loads((REPOSITORY / CONTRACT).read_bytes())
     assert exported == json.loads(json.dumps(build_contract())), "Run `make contract`."
+
+
+@pytest.mark.product
+def test_responses_promise_no_member_that_the_previous_release_lacks():
+    command = ["git", "show", f"{LAST_COMMITS['1.7.0']}:{CONTRACT}"]
+    previous = json.loads(subprocess.check_output(command, cwd=REPOSITORY))["responses"]
+    current = build_contract()["responses"]
+    for name in previous.keys() & current.keys():
+        assert set(current[name]["required"]) <= set(previous[name]["required"]), name
 
 
 def test_the_node_has_the_current_routes_of_the_view():

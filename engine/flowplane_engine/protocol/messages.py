@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Annotated, Final, TypeAlias
 from urllib.parse import unquote
 
 import msgspec
@@ -18,6 +18,7 @@ from flowplane_engine.protocol.history import EVENTS_COPY, ORIGINALS, ReadCheckp
 from flowplane_engine.protocol.losses import Loss
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
+from flowplane_engine.protocol.types import about
 from flowplane_engine.storage.log.client import LogAccess
 from flowplane_engine.storage.log.heads import Head
 
@@ -147,7 +148,7 @@ class ResourceUse(msgspec.Struct):
     disk_sizes: dict[str, int]
     document_count: int = 0
     documents_size: int = 0
-    cell_count: int = 1
+    cell_count: Annotated[int, about("Engines before 1.8.0 leave it out, and have one cell.", since="1.8.0")] = 1
 
 
 class Progress(msgspec.Struct, tag="Progress"):

@@ -79,6 +79,9 @@ class Schemas:
         required = [
             field.encode_name for field in kind.fields if (field.required or is_whole) and field.encode_name in members
         ]
+        if self._of_responses:
+            # The control plane also passes on the responses of earlier releases.
+            required = [name for name in required if "since" not in members[name]]
         if isinstance(kind, types.StructType) and kind.tag_field:
             members = {kind.tag_field: {"type": "string", "description": f"`{kind.tag}`"}} | members
             required.insert(0, kind.tag_field)
