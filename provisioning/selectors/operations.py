@@ -64,9 +64,9 @@ class StepDetail:
     attempts: int
 
     @property
-    def was_retried(self) -> bool:
-        """Whether the step has been tried again. Some steps, such as a rolling restart, always act several times."""
-        return self.attempts > 1 and self.kind not in verdicts.REPEATING_STEPS
+    def counted_attempts(self) -> int:
+        """How often the step was tried, or 0 for a step that always acts several times, such as a rolling restart."""
+        return 0 if self.kind in verdicts.REPEATING_STEPS else self.attempts
 
 
 @dataclass(frozen=True, slots=True)
@@ -282,7 +282,7 @@ def _operation_detail(
             step_seconds=running_seconds,
             baseline=baseline,
             error_code=row.error_code,
-            attempts=current.attempts if current and current.kind not in verdicts.REPEATING_STEPS else 0,
+            attempts=current.counted_attempts if current else 0,
             can_free_capacity=annotated.can_free_capacity,
         ),
         percent=100
