@@ -185,7 +185,7 @@ class RevokeAccessView(ClusterActionView):
     "resize_cluster",
     "Resize a cluster",
     "The new size may have more partitions, and may turn a single node into a replicated cluster. Both need the engine "
-    "1.7.0 or later. From 1.8.0 on, it may have more cells of the same shape. "
+    "1.7.0 or later. From 1.8.0 on, the new size may also have more cells of the same shape. "
     "A resize cannot remove partitions or cells, or change the replication factor of a replicated cluster.",
     schemas.Resize,
 )

@@ -80,7 +80,7 @@ class ClusterCreation(StrictSerializer):
         default=None,
         allow_null=True,
         help_text="Create the cluster from this backup, in any region. The size must have at least as many cells, "
-        "and as many partitions in each. For a backup of one cell, it may have more partitions.",
+        "and the same number of partitions in each. For a backup of one cell, the size may have more partitions.",
     )
     from_cluster = serializers.UUIDField(
         required=False,
