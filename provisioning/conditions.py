@@ -22,6 +22,7 @@ SETTINGS_CHANGED = "RegionSettingsChanged"
 # The reason of `Applied` while monitors keep the further cells from taking work.
 _CELLS_UNUSED = "CellsUnused"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
+_NEW_WORK_REJECTED = "NewWorkRejected"
 # Teams are promised that a revoked token stops working within this time.
 MAX_REVOCATION_DELAY = timedelta(minutes=1)
 REVOCATION_UNDELIVERED = (
@@ -172,9 +173,9 @@ def code_of(condition: Condition) -> str:
 
 
 def is_engine_healthy(conditions: Sequence[Condition]) -> bool:
-    """Return whether the engine reported all its partitions healthy, even if clients cannot connect to it."""
-    is_cut_off = any(condition.reason == _CLIENTS_CANNOT_CONNECT for condition in conditions)
-    return is_cut_off or is_true(conditions, ConditionType.AVAILABLE)
+    """Return whether the engine reported all its partitions healthy, even if clients cannot connect or start work."""
+    fails_only_clients = any(it.reason in (_CLIENTS_CANNOT_CONNECT, _NEW_WORK_REJECTED) for it in conditions)
+    return fails_only_clients or is_true(conditions, ConditionType.AVAILABLE)
 
 
 def message_of(conditions: Sequence[Condition], kind: ConditionType) -> str:
@@ -211,6 +212,8 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
         return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message
     if observed.client_failure:
         return ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
+    if observed.shortage:
+        return ConditionStatus.FALSE, _NEW_WORK_REJECTED, observed.shortage
     if observed.archive_failure and desired.archives_log:
         return ConditionStatus.TRUE, ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
     return ConditionStatus.TRUE, "PartitionsHealthy", ""

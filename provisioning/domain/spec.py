@@ -325,6 +325,7 @@ class ObservedCluster:
         healthy_partitions: the number of such partitions.
         open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
         client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
+        shortage: why all nodes of a cell reject new work although the engine is `available`, or "".
         management_failure: why Flowplane cannot manage a node that takes clients, or "".
         release: the region's progress in preparing the desired release.
         release_detail: a progress or error message for `release`.
@@ -365,6 +366,7 @@ class ObservedCluster:
     healthy_partitions: int = 0
     open_partitions: int = 0
     client_failure: str = ""
+    shortage: str = ""
     management_failure: str = ""
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""

@@ -246,8 +246,8 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     derived += derive_history(inputs.desired, observed, previous, now=inputs.now)
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
     is_available = is_true(conditions, ConditionType.AVAILABLE)
-    # Some clients may reach an engine that Flowplane cannot, so its data counts from then on too.
-    has_served = is_available or bool(observed and observed.client_failure)
+    # Some clients may reach an engine that Flowplane cannot, or have done so before a shortage. Its data counts too.
+    has_served = is_available or bool(observed and (observed.client_failure or observed.shortage))
     fields: dict[str, Any] = {
         "conditions": to_json(conditions),
         "was_healthy": row.was_healthy or has_served,

@@ -152,6 +152,7 @@ class FakeRegion:
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
     client_failure: str = ""
+    shortage: str = ""
     management_failure: str = ""
     archived_ends: list[int] | None = None
     attention: int | None = None
@@ -231,6 +232,7 @@ class FakeRegion:
             damaged_backups=self.damaged_backups,
             archive_failure=self.archive_failure,
             client_failure=self.client_failure,
+            shortage=self.shortage,
             management_failure=self.management_failure,
             attention=self.attention,
             has_monitors=self.has_monitors,

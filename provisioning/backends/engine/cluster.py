@@ -67,8 +67,21 @@ def with_health(
         serving_cells=serving_cells,
         healthy_partitions=sum(min(count, cell_partitions) for count in healthy),
         open_partitions=open_partitions,
+        shortage=_describe_shortage(size, needed, reports),
         waits_for=waits_for,
     )
+
+
+def _describe_shortage(size: DesiredSize, cells: Collection[int], reports: Mapping[int, NodeReport]) -> str:
+    """Say why a cell has no node that takes new work. Its nodes hold the same data, and often fill up together."""
+    for cell in sorted(cells):
+        statuses = {node_id: it.status for node_id, it in reports.items() if cell_of(size, node_id) == cell}
+        if NodeStatus.SERVING in statuses.values() or NodeStatus.NO_RESPONSE in statuses.values():
+            continue
+        shortages = ((node_id, status.message) for node_id, status in statuses.items() if status.is_shortage)
+        if message := choose_message(size, shortages):
+            return message
+    return ""
 
 
 def with_reports(

@@ -117,6 +117,11 @@ class NodeStatus(StrEnum):
         return self in (NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL)
 
     @property
+    def is_shortage(self) -> bool:
+        """Whether the node rejects new work, but continues running instances and forwards calls to other nodes."""
+        return self is NodeStatus.DISK_LOW or self.lacks_memory
+
+    @property
     def is_fault(self) -> bool:
         """Whether the node has a problem of its own, and does not just start, stop or wait for other nodes."""
         return self not in _ORDINARY_STATUSES

@@ -39,7 +39,6 @@ DATA_MISSING = with_note(
     "Mount its disk again, or put the folder back.",
 )
 NODE_DATA_MISSING = "Its data is missing. It is restarted, and copies the data from the other nodes."
-_SHORTAGES = frozenset({NodeStatus.DISK_LOW, NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL})
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +174,7 @@ def _observe_running(
         report, age_seconds = find_report(folder, record.process)
     is_healthy = report.status is NodeStatus.SERVING
     # A node reports leaders even while it rejects commands itself. One that is only short of resources still forwards.
-    takes_clients = is_healthy or (desired.size.replication_factor > 1 and report.status in _SHORTAGES)
+    takes_clients = is_healthy or (desired.size.replication_factor > 1 and report.status.is_shortage)
     responds = report.status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING}
     node = replace(report.add_to(node), lacks_memory=report.status.lacks_memory, has_caught_up=report.has_caught_up)
     return _NodeState(

@@ -57,6 +57,15 @@ def test_a_node_that_cannot_reach_a_serving_cell_is_unhealthy(node_ids, is_avail
     assert observed.waits_for.startswith("Node 3: It cannot reach all other cells.")
 
 
+@pytest.mark.parametrize("status", [NodeStatus.DISK_LOW, NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL])
+def test_a_shortage_counts_once_a_cell_has_no_node_that_takes_new_work(status):
+    short = replace(SERVING, status=status)
+    assert not observe(ALL | dict.fromkeys((0, 1, 3, 4), short)).shortage
+
+    observed = observe(ALL | dict.fromkeys((3, 4, 5), short))
+    assert (observed.available, observed.shortage) == (True, f"Node 3: {status.message}")
+
+
 def test_damage_counts_within_a_cell():
     assert find_damaged_cells(DESIRED.size, (0, 3)) == ()
     assert find_damaged_cells(DESIRED.size, (0, 3, 5)) == (2,)

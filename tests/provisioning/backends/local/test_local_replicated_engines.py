@@ -10,6 +10,7 @@ import pytest
 from provisioning import executor, selectors, services
 from provisioning.backends.engine.client import RequestTimeouts
 from provisioning.backends.local.client import node_of
+from provisioning.backends.local.environment import VIEW_MEMORY_MIB
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stopping import kill_node
 from provisioning.domain.spec import BackupRef, DesiredData, Lifecycle, TaskState
@@ -205,3 +206,11 @@ def test_a_backup_replaces_the_lost_data_of_all_nodes(harness, cluster, ledger):
     reconcile_fully(harness, restored)
 
     check(harness, restored, ledger)
+
+
+def test_a_shortage_of_all_nodes_is_observed_although_their_partitions_have_leaders(harness):
+    with new_cluster(harness, size=replace(THREE_NODES, memory_mib=VIEW_MEMORY_MIB + 10)) as desired:
+        observed = reach(harness, desired, lambda observed: observed.available)
+
+        assert observed.shortage.startswith("Node ")
+        assert "The engine's memory is full" in observed.shortage
