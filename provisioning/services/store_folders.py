@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -34,18 +35,23 @@ _HAS_BACKUPS = Exists(
 )
 HAS_DATA = Q(archive_days__gt=0) | Q(_HAS_BACKUPS)
 _IS_KEPT = Q(deleted_at=None) | HAS_DATA
+_NEEDS_HOME = _IS_KEPT | Q(cleanup_due_at__isnull=False)
 _RESET = ("role", "region_slug", "source", "since", "complete_at", "current_at", "last_point", "poll_at", "due_at")
 
 
 @dataclass(frozen=True, slots=True)
 class _Duty:
-    """A store's role for some clusters of one region."""
+    """A store's role for those clusters of one region that meet `condition`."""
 
     store: BackupStore
     role: FolderRole
     region_slug: str
     source: BackupStore | None
-    clusters: Q
+    condition: Q
+
+    @property
+    def clusters(self) -> Q:
+        return Q(self.condition, region=self.region_slug)
 
     @property
     def fields(self) -> dict[str, Any]:
@@ -55,11 +61,10 @@ class _Duty:
 
 def _duties_of(slug: str) -> Iterator[_Duty]:
     if home := executor.store_of(slug):
-        clusters = Q(_IS_KEPT | Q(cleanup_due_at__isnull=False), region=slug)
-        yield _Duty(home, FolderRole.HOME, slug, executor.previous_store_of(slug), clusters)
+        yield _Duty(home, FolderRole.HOME, slug, executor.previous_store_of(slug), _NEEDS_HOME)
     if home and (site := executor.second_site_of(slug)) and site.location != home.location:
-        clusters = Q(_IS_KEPT, region=slug, drill_of=None, required_labels__contained_by=list(site.labels))
-        yield _Duty(site, FolderRole.SECOND_SITE, slug, home, clusters)
+        condition = Q(_IS_KEPT, drill_of=None, required_labels__contained_by=list(site.labels))
+        yield _Duty(site, FolderRole.SECOND_SITE, slug, home, condition)
 
 
 def _all_duties() -> list[_Duty]:
@@ -79,26 +84,45 @@ def clusters_of(store: BackupStore) -> QuerySet[Cluster]:
 
 def is_changing_store() -> Q:
     """Return the filter for clusters whose region's store may still lack what its previous one has."""
-    changing = Q(pk__in=())
-    for slug in settings.REGION_STORES:
-        if (duty := next(_duties_of(slug))).source:
-            # A cluster that comes from another region brings its backups along.
-            is_done = Q(**duty.fields, complete_at__isnull=False) | ~Q(region_slug=slug)
-            homes = StoredFolder.objects.filter(is_done, cluster=OuterRef("pk"), role=FolderRole.HOME)
-            changing |= Q(~Exists(homes), duty.clusters)
-    return changing
+    home_duties = (next(_duties_of(slug)) for slug in settings.REGION_STORES)
+    duties = [duty for duty in home_duties if duty.source]
+    if not duties:
+        return Q(pk__in=())
+    is_filled = _match_fields(duties) & Q(complete_at__isnull=False)
+    # A cluster that comes from another region brings its backups along.
+    is_done = is_filled | ~Q(region_slug=OuterRef("region"))
+    homes = StoredFolder.objects.filter(is_done, cluster=OuterRef("pk"), role=FolderRole.HOME)
+    return Q(~Exists(homes), _NEEDS_HOME, region__in=[duty.region_slug for duty in duties])
+
+
+def _match_fields(duties: list[_Duty]) -> Q:
+    """Return the filter for folders that were planned for one of these duties."""
+    return Q(*(Q(**duty.fields) for duty in duties), _connector=Q.OR)
+
+
+def _match_current_folders(duties: list[_Duty]) -> Q:
+    """Return the filter for folders that one of these duties still asks for.
+
+    Duties with the same condition share a subquery. One for each region would take Django long to build.
+    """
+    by_condition: dict[Q, list[_Duty]] = defaultdict(list)
+    for duty in duties:
+        by_condition[duty.condition].append(duty)
+    is_current = Q(pk__in=())
+    for condition, alike in by_condition.items():
+        clusters = Cluster.objects.filter(condition, pk=OuterRef("cluster"), region=OuterRef("region_slug"))
+        is_current |= Q(_match_fields(alike), Exists(clusters))
+    return is_current
 
 
 def plan_folders() -> None:
     """Give each folder the role that the settings give it now. Two statements for each store of a region."""
-    duties, is_current = _all_duties(), Q(pk__in=())
+    duties = _all_duties()
     with transaction.atomic():
         # An outdated home shows where its cluster came from, so it stays until the new one is there.
         if max(map(_assign, duties), default=0) == ROWS_PER_PASS:
             return
-        for duty in duties:
-            is_current |= Q(**duty.fields, cluster__in=Cluster.objects.filter(duty.clusters))
-        outdated = StoredFolder.objects.exclude(role=FolderRole.SURPLUS).exclude(is_current)
+        outdated = StoredFolder.objects.exclude(role=FolderRole.SURPLUS).exclude(_match_current_folders(duties))
         homes = StoredFolder.objects.filter(
             cluster=OuterRef("cluster"), role=FolderRole.HOME, region_slug=OuterRef("cluster__region")
         )
