@@ -75,5 +75,5 @@ def _infer(cluster: ClusterDetail) -> tuple[str, str]:
         return "running", "All are healthy."
     if cluster.phase is Phase.SUSPENDED:
         return "stopped", "The cluster is suspended."
-    summary = "Every partition has a leader." if cluster.is_available else "Not all partitions are known to be healthy."
+    summary = "Every partition has a leader." if cluster.is_answering else "Not all partitions are known to be healthy."
     return "unknown", summary

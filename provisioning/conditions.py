@@ -90,7 +90,7 @@ def derive(
     """
     unknown = (ConditionStatus.UNKNOWN, _camel_case(unobserved_reason))
     available, reason, detail = (*unknown, message) if observed is None else _available(desired, observed, message)
-    if held_reason and available is not ConditionStatus.TRUE:
+    if held_reason and available is not ConditionStatus.TRUE and reason != _NEW_WORK_REJECTED:
         reason = _camel_case(held_reason)
     is_up_to_date = observed is not None and action is None and not stalled_reason
     entries = {
@@ -174,8 +174,14 @@ def code_of(condition: Condition) -> str:
 
 def is_engine_healthy(conditions: Sequence[Condition]) -> bool:
     """Return whether the engine reported all its partitions healthy, even if clients cannot connect or start work."""
-    fails_only_clients = any(it.reason in (_CLIENTS_CANNOT_CONNECT, _NEW_WORK_REJECTED) for it in conditions)
-    return fails_only_clients or is_true(conditions, ConditionType.AVAILABLE)
+    is_cut_off = any(condition.reason == _CLIENTS_CANNOT_CONNECT for condition in conditions)
+    return is_cut_off or is_answering(conditions)
+
+
+def is_answering(conditions: Sequence[Condition]) -> bool:
+    """Return whether clients reach all partitions, even if a shortage makes these reject new work."""
+    is_short = any(condition.reason == _NEW_WORK_REJECTED for condition in conditions)
+    return is_short or is_true(conditions, ConditionType.AVAILABLE)
 
 
 def message_of(conditions: Sequence[Condition], kind: ConditionType) -> str:
@@ -212,10 +218,13 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
         return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message
     if observed.client_failure:
         return ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
+    archive_failure = observed.archive_failure if desired.archives_log else ""
     if observed.shortage:
-        return ConditionStatus.FALSE, _NEW_WORK_REJECTED, observed.shortage
-    if observed.archive_failure and desired.archives_log:
-        return ConditionStatus.TRUE, ARCHIVE_FAILING, _describe_archive_failure(observed.archive_failure)
+        # A log that cannot be archived stays on disk, so that failure may be the cause.
+        note = f" The log is not being archived. {archive_failure}" if archive_failure else ""
+        return ConditionStatus.FALSE, _NEW_WORK_REJECTED, observed.shortage + note
+    if archive_failure:
+        return ConditionStatus.TRUE, ARCHIVE_FAILING, _describe_archive_failure(archive_failure)
     return ConditionStatus.TRUE, "PartitionsHealthy", ""
 
 

@@ -98,7 +98,7 @@ class Navigation:
         return page.needs is None or page.needs in self.actor.permissions
 
     def _count_url(self, tab: NavTab) -> str:
-        if not (tab.count and self.cluster and self.cluster.is_available):
+        if not (tab.count and self.cluster and self.cluster.is_answering):
             return ""
         return reverse(f"console:view_count_{tab.count}", args=[self.cluster.row.pk])
 

@@ -92,8 +92,8 @@ def _choose(desired: DesiredCluster, observed: ObservedCluster, nodes: list[Obse
     """
     outdated = list_outdated(desired, nodes)
     # A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
-    # short together, and a size with more partitions never has less memory or disk.
-    is_growing = 0 < observed.open_partitions < desired.size.partitions
+    # short together, and the resize is their cure. A size with more partitions never has less memory or disk.
+    is_growing = desired.gains_room or 0 < observed.open_partitions < desired.size.partitions
     unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
     if not unhealthy:
         return outdated[-1] if outdated else None

@@ -167,6 +167,7 @@ class DesiredCluster:
         delayed_cells: the cells that were started too recently to start again now.
         waits_for_all_cells: no node is replaced while any cell is broken, as in a change that may be rolled back.
         is_resizing: a resize is open, which is complete only when all partitions take instances.
+        gains_room: that resize gives each node more memory or disk, and less of neither.
     """
 
     cluster_id: UUID
@@ -194,6 +195,7 @@ class DesiredCluster:
     delayed_cells: frozenset[int] = frozenset()
     waits_for_all_cells: bool = False
     is_resizing: bool = False
+    gains_room: bool = False
 
     @property
     def digest(self) -> str:

@@ -78,8 +78,13 @@ class ClusterDetail:
 
     @property
     def is_available(self) -> bool:
-        """Whether the engine reported all its partitions healthy, and clients can connect."""
+        """Whether the engine reported all its partitions healthy, and clients can connect and start work."""
         return is_true(self.conditions, ConditionType.AVAILABLE)
+
+    @property
+    def is_answering(self) -> bool:
+        """Whether it is available, or only a shortage makes it reject new work."""
+        return conditions.is_answering(self.conditions)
 
     @property
     def is_managed(self) -> bool:

@@ -103,7 +103,7 @@ def load_reconcile_input(cluster_id: UUID) -> ReconcileInput:
 
 
 def build_reconcile_input(row: Cluster) -> ReconcileInput:
-    """Build the inputs from a row that `claim` returned, or one with the same annotations. No query."""
+    """Build the inputs from a row that `claim` returned, or one with its annotations. Only a resize needs a query."""
     annotated: Any = row  # the annotations are invisible to the type checker
     desired = desired_of(
         row,
@@ -113,7 +113,7 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
     )
     situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
     if situation.operation is OperationKind.RESIZE:
-        desired = replace(desired, is_resizing=True)
+        desired = replace(desired, is_resizing=True, gains_room=_gains_room(row))
     if situation.operation is OperationKind.CONTINUE:
         desired = replace(desired, loss_accepted_at=row.loss_accepted_at, loss_accepted_cell=row.loss_accepted_cell)
     backoff = StartBackoff.from_fields(row.start_attempts, row.start_after, row.cell_starts)
@@ -133,6 +133,13 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         # A stalled cluster stops no node, so such a plan would only keep its exited nodes from starting.
         return replace(inputs, desired=replace(desired, waits_for_all_cells=True))
     return inputs
+
+
+def _gains_room(row: Cluster) -> bool:
+    if (previous := row.previous_size) is None:
+        return False
+    changes = (row.size.memory_mib - previous.memory_mib, row.size.disk_mib - previous.disk_mib)
+    return min(changes) >= 0 and max(changes) > 0
 
 
 def _pending_backup(field: str) -> Subquery:

@@ -51,7 +51,7 @@ def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
     known = [
         _by(["state"], "state", "Whether the cluster answered, or why not", {(it,): it == state for it in STATES}),
         _by(["release", "size"], "info", "What it runs on", {(cluster.row.release_id, cluster.row.size_id): 1}),
-        _one("available", "Whether all partitions were healthy at Flowplane's last check", cluster.is_available),
+        _one("available", "Whether it took new work at Flowplane's last check", cluster.is_available),
         _one("last_backup_timestamp_seconds", "When the newest completed backup started", backed_up_at),
     ]
     return generate_latest(_Scrape([*known, *figures]))

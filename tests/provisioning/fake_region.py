@@ -152,7 +152,6 @@ class FakeRegion:
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
     client_failure: str = ""
-    shortage: str = ""
     management_failure: str = ""
     archived_ends: list[int] | None = None
     attention: int | None = None
@@ -170,6 +169,12 @@ class FakeRegion:
     @property
     def former(self) -> FakeFormerEngines:
         return FakeFormerEngines(self)
+
+    def fill_memory(self, cluster_id: UUID) -> None:
+        """Make all nodes of a cluster reject new work, until `blocked` is emptied."""
+        cluster = self.clusters[cluster_id]
+        cluster.blocked = dict.fromkeys(cluster.nodes, NodeStatus.MEMORY_LOW)
+        cluster.has_caught_up = True
 
     @property
     def starts(self) -> int:
@@ -197,11 +202,14 @@ class FakeRegion:
             frozen = {"frozen_for": cluster.frozen_for, "is_frozen": True}
             nodes, cluster.awaited = tuple(replace(node, **frozen) if node.running else node for node in nodes), None
         replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
+        # A replica that is only short of memory or disk still serves its partitions.
+        may_serve = {node.node_id for node in nodes if node.running and node.has_caught_up and replicas > 1}
+        short = {node_id for node_id, status in cluster.blocked.items() if status.is_shortage} & may_serve
+        serving = {node.node_id for node in nodes if node.healthy} | short
         serving_cells = frozenset(
             cell
             for cell in list_cells(desired.size)
-            if sum(node.healthy for node in nodes if node.node_id in log_nodes_of(desired.size, cell)[:replicas])
-            > replicas // 2
+            if len(serving.intersection(log_nodes_of(desired.size, cell)[:replicas])) > replicas // 2
         )
         has_majority = serving_cells.issuperset(desired.cells_with_data)
         observed = replace(
@@ -232,7 +240,7 @@ class FakeRegion:
             damaged_backups=self.damaged_backups,
             archive_failure=self.archive_failure,
             client_failure=self.client_failure,
-            shortage=self.shortage,
+            shortage=cluster.blocked[0].message if len(short) == len(nodes) > 0 else "",
             management_failure=self.management_failure,
             attention=self.attention,
             has_monitors=self.has_monitors,

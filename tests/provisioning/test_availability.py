@@ -13,7 +13,7 @@ from provisioning.models import Cluster, Operation
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.conftest import cluster_request, put_on_plan
-from tests.provisioning.helpers import create_backup, create_healthy, reconcile_now, reconcile_until_idle, reloaded
+from tests.provisioning.helpers import create_healthy, reconcile_now, reconcile_until_idle, reloaded
 
 
 @pytest.fixture
@@ -118,19 +118,18 @@ def test_a_failover_is_an_outage_only_if_it_lasts(region, create, sign):
     assert report_of(cluster) == ("unhealthy", ["unhealthy"])
 
 
-def test_a_cluster_whose_nodes_all_reject_new_work_is_unhealthy_but_can_be_backed_up(alice, region, create):
+def test_a_cluster_whose_nodes_all_reject_new_work_is_unhealthy(alice, region, create):
     cluster = create("resilient")
-    region.shortage = "The memory is nearly full."
-    reconcile_now(cluster)
-    let_pass(seconds=10)
+    region.fill_memory(cluster.pk)
     reconcile_now(cluster)
 
     assert report_of(cluster) == ("unhealthy", ["unhealthy"])
     shown = selectors.cluster(alice.actor, cluster.pk)
-    assert ("NewWorkRejected", region.shortage) in [(it.reason, it.message) for it in shown.conditions]
-    assert create_backup(alice, cluster).state == "completed"
+    assert ("NewWorkRejected", NodeStatus.MEMORY_LOW.message) in [(it.reason, it.message) for it in shown.conditions]
+    # The console still shows its problems, and the API still accepts the changes of a healthy engine.
+    assert (shown.is_available, shown.is_answering, shown.situation.is_available) == (False, True, True)
 
-    region.shortage = ""
+    region.clusters[cluster.pk].blocked = {}
     reconcile_now(cluster)
     assert report_of(cluster) == ("healthy", [])
 

@@ -37,6 +37,15 @@ def test_the_condition_that_repeats_a_refusal_has_its_code(is_available: bool) -
     assert [code_of(condition) for condition in derived if "why" in condition.message] == ["held"]
 
 
+def test_a_shortage_keeps_its_reason_during_maintenance_and_names_a_failing_archive() -> None:
+    observed = replace(HEALTHY, shortage="The disk is nearly full.", archive_failure="The store is down.")
+    target = replace(desired(), archives_log=True)
+    derived = derive(target, observed, None, deletion_requested=False, held_reason="held", message="why")
+    [available] = (condition for condition in derived if condition.type is ConditionType.AVAILABLE)
+    assert (available.status, available.reason) == (ConditionStatus.FALSE, "NewWorkRejected")
+    assert available.message == "The disk is nearly full. The log is not being archived. The store is down."
+
+
 def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
     conditions = conditions_by_type(desired(audience="a/2"), HEALTHY)
     assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.TRUE

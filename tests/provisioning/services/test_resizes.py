@@ -10,7 +10,7 @@ from provisioning import services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.errors import NoCapacity
 from provisioning.models import Cluster, Region, Size
-from tests.provisioning.conftest import cluster_request
+from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, latest_operation, reconcile_now, reconcile_until_idle, reloaded
 
 pytestmark = pytest.mark.django_db
@@ -141,6 +141,21 @@ def test_more_memory_is_final_once_the_engine_responds(alice, region, cluster):
     resize(alice, cluster, "single-4g")
     reconcile_now(cluster, 3)
     assert (sizes_of(cluster), region.verbs().count("stop")) == (("small-plus", None, None), 1)
+
+
+@pytest.mark.parametrize(("memory_mib", "disk_mib", "stops"), [(768, 1024, 3), (640, 2048, 3), (600, 2048, 0)])
+def test_nodes_that_are_all_short_of_room_restart_for_more_of_it(alice, region, memory_mib, disk_mib, stops):
+    put_on_plan(alice, "team")
+    shape = {"nodes": 3, "partitions": 3, "replication_factor": 3}
+    Size.objects.create(slug="other", name="Other", memory_mib=memory_mib, disk_mib=disk_mib, **shape)
+    cluster = create_healthy(alice, cluster_request(size="resilient"))
+    region.fill_memory(cluster.pk)
+    reconcile_now(cluster)
+
+    resize(alice, cluster, "other")
+    reconcile_now(cluster, 12)
+
+    assert region.verbs().count("stop") == stops
 
 
 @pytest.mark.parametrize("resizes_first", [True, False])

@@ -208,9 +208,14 @@ def test_a_backup_replaces_the_lost_data_of_all_nodes(harness, cluster, ledger):
     check(harness, restored, ledger)
 
 
-def test_a_shortage_of_all_nodes_is_observed_although_their_partitions_have_leaders(harness):
+def test_a_shortage_of_all_nodes_is_observed_and_ends_with_a_rolling_restart_for_more_memory(harness):
     with new_cluster(harness, size=replace(THREE_NODES, memory_mib=VIEW_MEMORY_MIB + 10)) as desired:
         observed = reach(harness, desired, lambda observed: observed.available)
 
         assert observed.shortage.startswith("Node ")
         assert "The engine's memory is full" in observed.shortage
+
+        larger = replace(desired, size=THREE_NODES, requires_data=True, gains_room=True)
+        reconcile_fully(harness, larger)
+
+        assert not harness.backend.observe(larger).shortage
