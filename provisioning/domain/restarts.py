@@ -91,12 +91,28 @@ def _choose(desired: DesiredCluster, observed: ObservedCluster, nodes: list[Obse
     the others to serve every partition. Otherwise the node may hold records that the log has lost.
     """
     outdated = list_outdated(desired, nodes)
-    # A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
-    # short together, and the resize is their cure. A size with more partitions never has less memory or disk.
-    is_growing = desired.gains_room or 0 < observed.open_partitions < desired.size.partitions
-    unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
+    unhealthy = _list_obstacles(desired, observed, nodes)
     if not unhealthy:
         return outdated[-1] if outdated else None
     counts = Counter(cell_of(desired.size, node.node_id) for node in unhealthy)
     alone = (node for node in unhealthy if counts[cell_of(desired.size, node.node_id)] == 1)
     return next((node for node in alone if node in outdated), None)
+
+
+def can_spare_node(desired: DesiredCluster, observed: ObservedCluster) -> bool:
+    """Return whether the cluster serves, and no node holds up a rolling restart."""
+    nodes = [observed.node(node_id) for node_id in desired.node_ids]
+    return observed.available and not _list_obstacles(desired, observed, nodes)
+
+
+def _list_obstacles(
+    desired: DesiredCluster, observed: ObservedCluster, nodes: list[ObservedNode]
+) -> list[ObservedNode]:
+    """Return those of these nodes that hold up a rolling restart.
+
+    A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
+    short together, and the resize is their cure. A size with more partitions never has less memory or disk.
+    """
+    is_growing = desired.gains_room or 0 < observed.open_partitions < desired.size.partitions
+    # A node whose folder was deleted, or that is cut off from other cells, has caught up too. It reports no fault.
+    return [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up and node.has_fault))]

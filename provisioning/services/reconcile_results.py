@@ -36,6 +36,7 @@ from provisioning.domain.enums import (
     StepState,
     is_true,
 )
+from provisioning.domain.restarts import can_spare_node
 from provisioning.domain.spec import Lifecycle, ObservedCluster, RestoreFault, TaskState
 from provisioning.errors import (
     ClusterQuarantined,
@@ -324,7 +325,7 @@ def _deadline_fields(inputs: read.ReconcileInput, result: ReconcileResult, *, is
     is_resizing = inputs.resize and inputs.desired.lifecycle is Lifecycle.RUNNING
     # The nodes of many cells cannot all restart within one timeout, so it begins again with each of them.
     is_next_node = row.size.cells > 1 and result.executed and isinstance(result.action, planner.StopEngine)
-    is_progress = is_next_node and result.observed is not None and planner.is_steady(inputs.desired, result.observed)
+    is_progress = is_next_node and result.observed is not None and can_spare_node(inputs.desired, result.observed)
     needs_deadline = (row.is_rolling_out or is_resizing) and (row.rollout_deadline is None or is_progress)
     if needs_deadline and (is_start or _runs_desired_state(inputs, result.observed)):
         fields["rollout_deadline"] = inputs.now + ROLLOUT_TIMEOUT

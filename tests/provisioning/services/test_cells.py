@@ -152,8 +152,11 @@ def test_an_older_database_retires_no_cell(alice, region, create):
     assert (reloaded(cluster).partitions, reloaded(cluster).cells_with_data) == (6, 2)
 
 
-def test_the_timeout_of_a_rolling_change_begins_again_with_each_node(alice, create):
+@pytest.mark.parametrize("is_short", [False, True])
+def test_the_timeout_of_a_rolling_change_begins_again_with_each_node(alice, region, create, is_short):
     cluster = create("2x3")
+    if is_short:
+        region.fill_memory(cluster.pk)
     Size.objects.create(
         slug="more", cells=2, nodes=6, partitions=6, replication_factor=3, memory_mib=640, disk_mib=2048
     )
@@ -161,6 +164,7 @@ def test_the_timeout_of_a_rolling_change_begins_again_with_each_node(alice, crea
     for _ in range(12):
         reconcile_now(cluster)
         Cluster.objects.update(rollout_deadline=F("rollout_deadline") - timedelta(minutes=5))
+    region.clusters[cluster.pk].blocked = {}
     reconcile_until_idle(cluster)
     assert latest_operation(cluster, alice).state == "succeeded"
 

@@ -180,7 +180,9 @@ def test_nodes_that_are_all_short_of_room_restart_to_grow(alice, region):
         nodes = tuple(replace(node, healthy=False, **state) for node in observed.nodes)
         return planner.next_action(desired, replace(observed, nodes=nodes, open_partitions=3))
 
-    assert plan(has_caught_up=True) == planner.StopEngine((2,), StepKind.ROLLING_RESTART)
+    assert plan(has_caught_up=True, has_fault=True) == planner.StopEngine((2,), StepKind.ROLLING_RESTART)
+    # Nodes that have lost their folders, or their links to other cells, still report that they serve.
+    assert plan(has_caught_up=True) == planner.Wait(StepKind.ROLLING_RESTART)
     assert plan() == planner.Wait(StepKind.ROLLING_RESTART)
 
 
