@@ -279,6 +279,9 @@ class ObservedNode:
         frozen_for: the number of the move for which it takes no clients, or 0.
         is_frozen: the whole cluster has come to rest for that move.
         awaits_backup: it is a move's target, and has all but the final backup.
+        run: tells its current process from its earlier ones; "" if no process of it is known to run.
+        may_hold_only_copy: its memory may have records that no disk has, because its files or its log's are gone.
+        lacks_disk: its volume is smaller than the desired size says.
     """
 
     node_id: int
@@ -301,6 +304,9 @@ class ObservedNode:
     revoked_through: int | None = None
     unaudited_changes: int = 0
     cells: int = 1
+    run: str = ""
+    may_hold_only_copy: bool = False
+    lacks_disk: bool = False
 
 
 @dataclass(frozen=True, slots=True)
