@@ -56,6 +56,8 @@ class Feature(Enum):
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
     CELLS = auto()  # several cells form one cluster
+    LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
+    REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +141,7 @@ TABLE = (
             Feature.CELLS,
         ),
     ),
+    ReleaseEntry("1.9.0", EngineKind.OWN, data_format=6, adds=(Feature.LIVE_REVOCATION, Feature.REPLICA_REBUILD)),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-RELEASED_COMMITS = {"0.1.0": "8a40925", "0.2.0": "d73873f", "0.3.0": "6452211"}
+RELEASED_COMMITS = {"0.1.0": "8a40925", "0.2.0": "d73873f", "0.3.0": "6452211", "0.4.0": "f2dd53b"}
 
 
 def find_account_data(commit: str) -> Path:
