@@ -170,7 +170,7 @@ class ClusterBackend(Protocol):
         """Stop nodes beyond the desired ones gracefully, and delete their resources. Called until they are gone."""
 
     def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """Start the desired backup, unless it has already been started."""
+        """Start the desired backup on a node that serves, unless that node has already started it."""
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Start fetching the desired backup for every desired node, without touching the live data.
@@ -185,7 +185,7 @@ class ClusterBackend(Protocol):
         """Tell a surviving node to continue without the data that most nodes have lost. The node then exits."""
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """Delete the rollback data."""
+        """Delete the rollback data of the nodes that respond."""
 
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
         """Start deleting a cluster with its data, but not its backups. Return True if nothing is left."""

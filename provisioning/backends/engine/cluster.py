@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
+from common.errors import Temporary
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, Transfer
 from provisioning.domain.cells import FIRST_CELL, HELD_BY_MONITORS, cell_of, count_cells, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
@@ -15,6 +16,8 @@ from provisioning.domain.spec import DesiredCluster, DesiredSize, ObservedCluste
 
 # Only the node that was asked for a backup knows its progress, so it is always the same one.
 BACKUP_NODE = 0
+# Only a node that was asked for a backup knows its progress. Another is asked if that one falls silent.
+_BACKUP_ORDER = (TaskState.DONE, TaskState.RUNNING, TaskState.FAILED, TaskState.ABSENT)
 # A download that has not begun must be requested while others run.
 _DOWNLOAD_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
 # The first of these that any cell reports is the cluster's. Without a cell's answer, the history may not be complete.
@@ -39,6 +42,30 @@ _MESSAGE_RANKS = {
 def least_advanced(downloads: Iterable[Transfer]) -> Transfer:
     """Return the node's download that stands for the cluster."""
     return min(downloads, key=lambda download: _DOWNLOAD_ORDER.index(download.state), default=Transfer())
+
+
+def backup_nodes(size: DesiredSize) -> range:
+    """Return the nodes that can take a backup. The first cell collects the parts of the others."""
+    return log_nodes_of(size, FIRST_CELL)
+
+
+def choose_backup_node(size: DesiredSize, reports: Mapping[int, NodeReport]) -> int:
+    """Return the node to ask for a backup. One that is short of memory or disk is the second choice.
+
+    Raises:
+        Temporary: none of the nodes serves.
+    """
+    candidates = {node_id: reports[node_id] for node_id in backup_nodes(size) if node_id in reports}
+    healthy = [node_id for node_id, report in candidates.items() if report.status is NodeStatus.SERVING]
+    short = [node_id for node_id, report in candidates.items() if report.status.is_shortage and report.has_caught_up]
+    if not healthy and not short:
+        raise Temporary("The engine is not responding or is not ready.")
+    return min(healthy or short)
+
+
+def most_advanced(backups: Iterable[tuple[TaskState, str]]) -> tuple[TaskState, str]:
+    """Return the state and the message of a backup, from what each node knows about it."""
+    return min(backups, key=lambda backup: _BACKUP_ORDER.index(backup[0]), default=(TaskState.ABSENT, ""))
 
 
 def with_health(

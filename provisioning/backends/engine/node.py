@@ -216,7 +216,8 @@ class NodeReport:
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
-        node = replace(node, has_fault=self.status.is_fault)
+        has_lost_records = self.status in (NodeStatus.LOG_LOST_RECORDS, NodeStatus.MAJORITY_LOST)
+        node = replace(node, has_fault=self.status.is_fault, may_hold_only_copy=has_lost_records)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, frozen_for=self.sealed_for, is_frozen=self.is_sealed, awaits_backup=awaits_backup)

@@ -11,9 +11,10 @@ from uuid import UUID
 from common.errors import Temporary
 from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.client import NodeClient
-from provisioning.backends.engine.cluster import BACKUP_NODE
+from provisioning.backends.engine.cluster import backup_nodes, choose_backup_node
 from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.backends.engine.figures import NodeFigures, read_figures
+from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
@@ -23,13 +24,13 @@ from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
 from provisioning.backends.local.inventory import describe_resources, take_inventory
-from provisioning.backends.local.layout import ClusterFolder, RegionFolder
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.logs import read_excerpt
 from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
-from provisioning.backends.local.status import forget_reports
+from provisioning.backends.local.status import find_report, forget_reports
 from provisioning.backends.local.store_access import LocalStoreAccess
 from provisioning.backends.local.tls import KeyPairFiles, needs_renewal
 from provisioning.backends.local.watch import LocalWatch
@@ -201,7 +202,8 @@ class LocalBackend:
         StoreClient(require_store(self._settings.store), RECONCILE_TIMEOUT).ensure_bucket()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            node_of(cluster.node(BACKUP_NODE)).back_up(desired.backup)
+            reports = _find_reports(map(cluster.node, backup_nodes(desired.size)))
+            node_of(cluster.node(choose_backup_node(desired.size, reports))).back_up(desired.backup)
 
     @translate_os_errors()
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -250,8 +252,9 @@ class LocalBackend:
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            for folder in cluster.nodes():
-                node_of(folder).delete_previous()
+            for node_id, report in _find_reports(cluster.nodes()).items():
+                if report.status is not NodeStatus.NO_RESPONSE:
+                    node_of(cluster.node(node_id)).delete_previous()
 
     @translate_os_errors()
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
@@ -356,3 +359,13 @@ class LocalBackend:
                 "The region's folder is missing. Mount its disk again, or create the region.",
                 internal=str(self._region.engines),
             )
+
+
+def _find_reports(folders: Iterable[NodeFolder]) -> dict[int, NodeReport]:
+    """Return the status of those of these nodes that run on their data."""
+    reports = {}
+    for folder in folders:
+        record = find_running(folder)
+        if record is not None and folder.has_data:
+            reports[folder.node_id], _ = find_report(folder, record.process)
+    return reports

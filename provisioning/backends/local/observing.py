@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 
 from provisioning.backends.engine.cluster import (
-    BACKUP_NODE,
+    backup_nodes,
     choose_loss,
     choose_message,
     least_advanced,
+    most_advanced,
     with_damage,
     with_health,
     with_loss,
@@ -112,10 +113,10 @@ def _explain_wait(desired: DesiredCluster, states: list[_NodeState]) -> str:
 
 
 def _add_backup(observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder) -> ObservedCluster:
-    node = observed.node(BACKUP_NODE)
-    if desired.backup is None or not node.running or node.stopping or not node.has_desired_data:
+    if desired.backup is None:
         return observed
-    state, detail = node_of(cluster.node(BACKUP_NODE)).backup_state(desired.backup)
+    responding = [cluster.node(node_id) for node_id in backup_nodes(desired.size) if observed.node(node_id).responds]
+    state, detail = most_advanced(node_of(folder).backup_state(desired.backup) for folder in responding)
     return replace(observed, backup=state, backup_detail=detail)
 
 
@@ -132,6 +133,7 @@ def _observe_node(
     )
     if not record.is_running():
         return _observe_exited(node, desired, folder, record)
+    node = replace(node, run=_run_of(record))
     if (stopping_seconds := record.stopping_seconds(folder)) is not None:
         node = replace(node, running=True, stopping=True, stopping_seconds=stopping_seconds)
         return _NodeState(node, waits_for=NodeStatus.STOPPING.message, last_exit=record.last_exit)
@@ -146,6 +148,10 @@ def _observe_node(
     return state
 
 
+def _run_of(record: EngineRecord) -> str:
+    return f"{record.process.pid}/{record.starts}"
+
+
 def _observe_exited(
     node: ObservedNode, desired: DesiredCluster, folder: NodeFolder, record: EngineRecord
 ) -> _NodeState:
@@ -158,7 +164,7 @@ def _observe_exited(
     return _NodeState(
         node,
         last_exit=cause,
-        exit=None if was_requested else NodeExit(node.node_id, f"{record.process.pid}/{record.starts}", cause),
+        exit=None if was_requested else NodeExit(node.node_id, _run_of(record), cause),
         is_damaged=status == DAMAGED_EXIT,
         download=failure or Transfer(),
     )
@@ -190,5 +196,6 @@ def _observe_running(
 def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
     """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
     node = replace(state.node, healthy=False, has_fault=not can_rejoin, digest="" if can_rejoin else state.node.digest)
+    node = replace(node, has_caught_up=False, may_hold_only_copy=not can_rejoin)
     message = with_view_warning(node.release, node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
     return replace(state, node=node, takes_clients=False, waits_for=message)
