@@ -142,12 +142,20 @@ class DesiredPlacement:
 
 
 @dataclass(frozen=True, slots=True)
+class DesiredRevocation:
+    """The last *Revoke access*: the token version that it began, and its number among the revocations. 0 if none."""
+
+    version: int = 0
+    number: int = 0
+
+
+@dataclass(frozen=True, slots=True)
 class DesiredCluster:
     """Everything that a backend needs to run one cluster.
 
     Attributes:
         lifecycle: the effective lifecycle. A cluster inside its undo window is SUSPENDED.
-        audience: the audience that access tokens must carry for this engine.
+        audience: the audience that access tokens must carry. A change restarts only engines before 1.9.0.
         data: the data to run on.
         requires_data: the cluster has served this data, so an empty folder or volume means data loss. A change restarts
             nothing.
@@ -186,6 +194,7 @@ class DesiredCluster:
     requested_restarts: int = 0
     message_partitions: int = 0
     placement: DesiredPlacement = DesiredPlacement()
+    revocation: DesiredRevocation = DesiredRevocation()
     keeps_connector_jobs: bool = False
     console_url: str = ""
     token_url: str = ""
@@ -302,6 +311,8 @@ class ObservedNode:
     awaits_backup: bool = False
     # The number of the last revocation that it has; None if it does not respond, or its release takes none.
     revoked_through: int | None = None
+    # It was told to refuse the tokens below this version. None as above.
+    revoked_below_version: int | None = None
     unaudited_changes: int = 0
     cells: int = 1
     run: str = ""

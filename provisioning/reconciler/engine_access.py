@@ -24,17 +24,19 @@ from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
 from provisioning.backends.engine.client import NodeClient
 from provisioning.domain.cells import cell_of
-from provisioning.domain.enums import ConditionType
+from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind
 from provisioning.domain.releases import Feature, supports
+from provisioning.domain.revocations import has_token_version, is_majority_of_each_cell
 from provisioning.domain.spec import Lifecycle, ObservedCluster
-from provisioning.models import Cluster
+from provisioning.models import Cluster, Operation
 from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine
+from provisioning.selectors.desired_state import desired_of
 from provisioning.workflows.audit_rules import RULES
 from tenants import audit
 from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential
-from tenants.services.revocations import list_revocations
+from tenants.services.revocations import confirm_token_version, list_revocations, raise_token_version
 
 logger = logging.getLogger(__package__)
 
@@ -67,16 +69,31 @@ def deliver_due() -> None:
     """Send the waiting revocations to all their nodes, the newest first. Safe to run concurrently."""
     due = _due().select_related("audience", "region", "size").order_by("-audience__revocation_number")
     while rows := list(due[:BATCH]):
-        with ThreadPoolExecutor(BATCH, thread_name_prefix="revocations") as pool:
+        # Each node gets a thread, so that none waits for one that is down.
+        with ThreadPoolExecutor(sum(row.size.nodes for row in rows), thread_name_prefix="revocations") as pool:
             sent = []
             for row in rows:
                 revocations = list_revocations(row.audience_id)
                 node_ids = _list_receiving_nodes(row)
-                sent.append([pool.submit(_deliver, row, node_id, revocations) for node_id in node_ids])
+                sent.append({node_id: pool.submit(_deliver, row, node_id, revocations) for node_id in node_ids})
         now = database_now()
         for row, outcomes in zip(rows, sent, strict=True):
-            has_failed = any(outcome.exception() for outcome in outcomes)
-            _record_delivery(row, now, has_failed=has_failed)
+            told = [node_id for node_id, outcome in outcomes.items() if not outcome.exception()]
+            is_delivered = len(told) == len(outcomes) or _will_others_learn(row, told)
+            _record_delivery(row, now, has_failed=not is_delivered)
+            if _is_revoking_access(row):
+                workqueue.enqueue(row.pk)
+
+
+def _will_others_learn(row: Cluster, told: Sequence[int]) -> bool:
+    """Return whether each other node gets the revocations from one of these before it accepts a token."""
+    releases = {row.release_id, row.previous_release_id or row.release_id}
+    asks_majority = all(supports(release, Feature.LIVE_REVOCATION) for release in releases)
+    return asks_majority and is_majority_of_each_cell(row.size, told)
+
+
+def _is_revoking_access(row: Cluster) -> bool:
+    return Operation.objects.filter(cluster=row, kind=OperationKind.REVOKE_ACCESS, state__in=OPEN_STATES).exists()
 
 
 def _list_receiving_nodes(row: Cluster) -> Sequence[int]:
@@ -134,12 +151,34 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
     If no node needs either, this sends no SQL statement and no request.
     """
     _resume_delivery(row)
+    _adopt_token_version(row, observed)
+    _confirm_token_version(row, observed)
     deadline = time.monotonic() + SYNC_SECONDS
     _send_missing_revocations(row, backend, observed, deadline)
     for node in observed.nodes:
         # Always ask a frozen node: its cluster is about to move away, and its status may be seconds old.
         if node.unaudited_changes or (node.is_frozen and node.revoked_through is not None):
             _collect_or_warn(row, _reach(backend, row, node.node_id), deadline)
+
+
+def _adopt_token_version(row: Cluster, observed: ObservedCluster) -> None:
+    """Catch up with a revocation that a restored database, or an adopted cluster's manifest, does not know."""
+    version = max((node.revoked_below_version or 0 for node in observed.nodes), default=0)
+    if version <= row.audience.token_version:
+        return
+    # Access may have been revoked since the row was read.
+    if Audience.objects.filter(pk=row.audience_id, token_version__lt=version).exists():
+        # An open revocation must also end the tokens of the forgotten version.
+        raise_token_version(row.audience_id, version + 1 if _is_revoking_access(row) else version)
+
+
+def _confirm_token_version(row: Cluster, observed: ObservedCluster) -> None:
+    if row.audience.oldest_running_version is None:
+        return
+    desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
+    nodes = [*observed.nodes, *map(observed.node, desired.node_ids)]
+    if all(has_token_version(desired, node) for node in nodes):
+        confirm_token_version(row.audience_id, row.audience.token_version)
 
 
 def _send_missing_revocations(
@@ -151,12 +190,14 @@ def _send_missing_revocations(
     if not latest or not behind:
         return
     revocations = list_revocations(row.audience_id)
-    try:
-        while behind and time.monotonic() < deadline:
-            send_revocations(_reach(backend, row, behind[-1]), revocations)
-            behind.pop()
-    except (Temporary, Permanent) as error:
-        logger.warning("sending revocations failed: %s", error.message, extra={"cluster_id": row.pk})
+    for node_id in list(behind):
+        if time.monotonic() >= deadline:
+            break
+        try:
+            send_revocations(_reach(backend, row, node_id), revocations)
+            behind.remove(node_id)
+        except (Temporary, Permanent) as error:
+            logger.warning("sending revocations failed: %s", error.message, extra={"cluster_id": row.pk})
     if behind:
         Audience.objects.filter(pk=row.audience_id, delivery_due_at=None).update(delivery_due_at=Now())
 

@@ -14,11 +14,14 @@ from tenants.models.organizations import (
 )
 from tenants.naming import MAX_NAME_LENGTH
 
+# A token names at most this many of the oldest and of the newest versions, because engines limit its length.
+_VERSIONS_AT_EACH_END = 10
+
 
 class Audience(OwnedByOrganization):
     """The target of a cluster's tokens. Each cluster has one, with the same id.
 
-    A token's `aud` is `<id>/<token_version>`. After the version is incremented, a restarted engine rejects all earlier
+    A token's `aud` is `<id>/<token_version>`. An engine that has learned of a higher version rejects all earlier
     tokens. Clients keep requesting the unchanged id.
     """
 
@@ -30,14 +33,26 @@ class Audience(OwnedByOrganization):
     # The last of `services.revocations`, and when to send it to the engine.
     revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
     delivery_due_at = models.DateTimeField(null=True, editable=False)
+    # The version that began when all tokens were last revoked, and the number of that revocation.
+    revoked_below_version = models.IntegerField(default=0, db_default=0, editable=False)
+    version_revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
+    # Set while a node may still expect an earlier version.
+    oldest_running_version = models.IntegerField(null=True, editable=False)
 
     def __str__(self) -> str:
         return f"Cluster {self.id}"
 
     @property
     def value(self) -> str:
-        """The `aud` claim of tokens for this audience."""
+        """The audience that a node is started with."""
         return f"{self.id}/{self.token_version}"
+
+    def list_values(self, suffix: str = "") -> list[str]:
+        """Return the `aud` claim of a new token, which also opens the nodes that still expect an earlier version."""
+        oldest = self.oldest_running_version or self.token_version
+        versions = range(oldest, self.token_version + 1)
+        named = {*versions[:_VERSIONS_AT_EACH_END], *versions[-_VERSIONS_AT_EACH_END:]}
+        return [f"{self.id}/{version}{suffix}" for version in sorted(named, reverse=True)]
 
 
 class Credential(OwnedByOrganization):

@@ -268,8 +268,8 @@ def open_audience(*, organization_id: UUID, audience_id: UUID | None = None, tok
 
 @transaction.atomic
 def increment_token_version(audience_id: UUID) -> int:
-    """Increment and return the token version. An engine started with it rejects all earlier tokens."""
-    Audience.objects.filter(pk=audience_id).update(token_version=F("token_version") + 1)
+    """Increment and return the token version. New tokens then open no engine that was started before."""
+    Audience.objects.filter(pk=audience_id).update(token_version=F("token_version") + 1, oldest_running_version=None)
     return Audience.objects.values_list("token_version", flat=True).get(pk=audience_id)
 
 

@@ -113,15 +113,15 @@ def _active_secrets(client_id: str) -> list[CredentialSecret]:
     return list(live_secrets(client_id))
 
 
-def _target(credential: Credential, audience: str) -> str:
+def _target(credential: Credential, audience: str) -> list[str]:
     """Return the token's `aud` claim."""
     if credential.audience_id is None:
         if audience in ("", settings.API_AUDIENCE):
-            return str(settings.API_AUDIENCE)
+            return [str(settings.API_AUDIENCE)]
     elif audience in ("", str(credential.audience_id)):
-        if value := _open_audience_value(credential.audience_id):
+        if found := _find_open_audience(credential.audience_id):
             # An engine that would ignore the scopes refuses this audience.
-            return f"{value}/scoped" if credential.scopes else value
+            return found.list_values("/scoped" if credential.scopes else "")
         raise InvalidTarget("This client's cluster has been deleted.")
     raise InvalidTarget("This client cannot get tokens for that audience. Omit the audience, or use the client's own.")
 
@@ -142,11 +142,11 @@ def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
     return " ".join(sorted(requested or credential.scopes))
 
 
-def _open_audience_value(audience_id: UUID) -> str:
+def _find_open_audience(audience_id: UUID) -> Audience | None:
     audience = Audience.objects.filter(pk=audience_id, closed_at=None).first()
     if audience and audience.is_suspended:
         raise InvalidClient("An operator has suspended this client's cluster. The console says why.")
-    return audience.value if audience else ""
+    return audience
 
 
 def _record_use(secret: CredentialSecret, source_address: str) -> None:
@@ -159,7 +159,7 @@ def _record_use(secret: CredentialSecret, source_address: str) -> None:
 
 
 def _sign(
-    credential: Credential, target: str, secret: CredentialSecret, granted: str, lifetime_seconds: int
+    credential: Credential, target: list[str], secret: CredentialSecret, granted: str, lifetime_seconds: int
 ) -> IssuedToken:
     keys = signing_keys().annotate(now=Now(), suspension=Subquery(suspension_of(credential.organization_id)))
     found = keys.values_list("kid", "now", "suspension").first()
@@ -179,7 +179,7 @@ def _sign(
         "sub": credential.client_id,
         "client_id": credential.client_id,
         "azp": credential.client_id,
-        "aud": [target],
+        "aud": target,
         "iat": issued_at,
         "exp": issued_at + lifetime_seconds,
         "jti": uuid.uuid4().hex,
@@ -208,18 +208,22 @@ def issue_view_token(actor: Actor, audience_id: UUID, identity: Collection[str] 
         Temporary: the installation has no signing key yet.
     """
     audiences = Audience.objects.for_organization(actor.organization).filter(pk=audience_id)
-    keys = signing_keys().annotate(now=Now(), version=Subquery(audiences.values("token_version")))
-    found = keys.values_list("kid", "now", "version").first()
+    keys = signing_keys().annotate(
+        now=Now(),
+        version=Subquery(audiences.values("token_version")),
+        oldest=Subquery(audiences.values("oldest_running_version")),
+    )
+    found = keys.values_list("kid", "now", "version", "oldest").first()
     if found is None:
         raise Temporary(NO_KEY)
-    kid, now, version = found
+    kid, now, version, oldest = found
     if version is None:
         raise NotFound("There is no such cluster in this organization.")
     issued_at = int(now.timestamp())
     claims = {
         "iss": settings.API_URL,
         "sub": actor.principal_id,
-        "aud": [f"{Audience(pk=audience_id, token_version=version).value}/view"],
+        "aud": Audience(pk=audience_id, token_version=version, oldest_running_version=oldest).list_values("/view"),
         "iat": issued_at,
         "exp": issued_at + VIEW_TOKEN_SECONDS,
         "scope": " ".join([*sorted(actor.permissions & VIEW_SCOPES), *identity]),

@@ -29,6 +29,8 @@ TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
 
 # The largest number that the database stores.
 _MAX_ATTENTION = 2**63 - 1
+# Flowplane adopts a higher token version from a node, and must be able to store many more.
+_MAX_TOKEN_VERSION = 10**9
 
 STORE_EXIT = 10
 DAMAGED_EXIT = 6
@@ -207,6 +209,7 @@ class NodeReport:
     sealed_for: int = 0
     is_sealed: bool = False
     revoked_through: int | None = None
+    revoked_below_version: int | None = None
     unaudited_changes: int = 0
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
@@ -219,6 +222,7 @@ class NodeReport:
         has_lost_records = self.status in (NodeStatus.LOG_LOST_RECORDS, NodeStatus.MAJORITY_LOST)
         node = replace(node, has_fault=self.status.is_fault, may_hold_only_copy=has_lost_records)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
+        node = replace(node, revoked_below_version=self.revoked_below_version)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, frozen_for=self.sealed_for, is_frozen=self.is_sealed, awaits_backup=awaits_backup)
 
@@ -275,6 +279,7 @@ class Node:
                 sealed_for=int(body.get("sealed_for", 0)),
                 is_sealed=body.get("is_sealed") is True,
                 revoked_through=int(body["revoked_through"]) if "revoked_through" in body else None,
+                revoked_below_version=_read_revoked_version(body),
                 unaudited_changes=int(body.get("unaudited_changes", 0)),
                 history=read_history(body),
                 damaged_backups=read_damaged_backups(body),
@@ -380,6 +385,11 @@ def explain_failed_restore(status: int) -> Transfer | None:
         return None
     message = f"The engine could not restore the backup: {explain_exit(status)}."
     return Transfer(TaskState.FAILED, message, _RESTORE_EXITS[status])
+
+
+def _read_revoked_version(status: dict[str, object]) -> int | None:
+    version = status.get("revoked_below_version")
+    return version if type(version) is int and 0 <= version <= _MAX_TOKEN_VERSION else None
 
 
 def _restore_path(data: DesiredData) -> str:

@@ -28,6 +28,7 @@ from provisioning.services.cluster.cluster_settings import Schedule, validate_up
 from provisioning.services.notifications.alert_mails import set_alert_mails
 from provisioning.services.validating.release_changes import validate_release_change
 from provisioning.services.validating.resizes import validate_resize
+from provisioning.services.validating.revocations import validate_revoke_access
 from provisioning.services.validating.validation import (
     describe_time,
     simulate_creation,
@@ -37,7 +38,6 @@ from provisioning.services.validating.validation import (
     validate_restart,
     validate_restore,
     validate_resume,
-    validate_revoke_access,
     validate_suspend,
     validate_undo_deletion,
 )
@@ -142,7 +142,7 @@ def restart_cluster(*, actor: Actor, cluster_id: UUID) -> Operation:
 
 
 def revoke_access(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:
-    """Invalidate all tokens issued so far by changing the audience. The engine restarts to pick it up."""
+    """Invalidate all tokens issued so far by raising the token version. An engine before 1.9.0 restarts for that."""
     return apply_change(actor, cluster_id, expected_generation, Change.REVOKE_ACCESS, validate_revoke_access)
 
 

@@ -34,7 +34,6 @@ from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation,
 from provisioning.services import rollouts
 from provisioning.services.validating import limits, region_choice
 from tenants import audit
-from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.errors import NameTaken
@@ -304,16 +303,6 @@ def validate_resume(row: Cluster) -> ValidatedChange:
     return ValidatedChange(
         OperationKind.RESUME, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.RUNNING)
     )
-
-
-def validate_revoke_access(row: Cluster) -> ValidatedChange:
-    """Validate revoking all tokens. This also increments the audience's token version in the database."""
-    before = read.last_observed(row)
-    version = tenancy.increment_token_version(row.audience_id)
-    row.audience.token_version = version
-    lifecycle = Lifecycle(row.lifecycle)
-    steps = planner.simulate(read.desired_of(row, lifecycle=lifecycle), before)
-    return ValidatedChange(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [version - 1, version]}, steps)
 
 
 def validate_restart(row: Cluster) -> ValidatedChange:

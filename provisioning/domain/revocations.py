@@ -1,0 +1,40 @@
+"""Which nodes have carried out *Revoke access*, and when a revocation is safe (docs/adr/0038). Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from provisioning.domain.cells import Layout, list_cells, log_nodes_of
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import DesiredCluster, ObservedNode
+
+
+def has_revoked(desired: DesiredCluster, node: ObservedNode) -> bool:
+    """Return whether a node is known to reject the tokens from before the open revocation."""
+    if has_token_version(desired, node):
+        return True
+    # Releases 1.7 and 1.8 keep their token version, but get a revocation for each credential.
+    return _can_be_told(desired, node) and (node.revoked_through or 0) >= desired.revocation.number
+
+
+def needs_restart_to_revoke(desired: DesiredCluster, node: ObservedNode) -> bool:
+    """Return whether only a restart makes a node carry out the open revocation."""
+    return node.running and not _can_be_told(desired, node) and not has_revoked(desired, node)
+
+
+def has_token_version(desired: DesiredCluster, node: ObservedNode) -> bool:
+    """Return whether a node is known to use the current token version, which also ends sender keys and links."""
+    if supports(node.release, Feature.LIVE_REVOCATION):
+        return (node.revoked_below_version or 0) >= desired.revocation.version
+    return node.digest == desired.digest
+
+
+def is_majority_of_each_cell(size: Layout, node_ids: Collection[int]) -> bool:
+    """Return whether any node that asks its cell's majority hears from one of these nodes."""
+    counts = (sum(node_id in node_ids for node_id in log_nodes_of(size, cell)) for cell in list_cells(size))
+    return all(count > size.replication_factor // 2 for count in counts)
+
+
+def _can_be_told(desired: DesiredCluster, node: ObservedNode) -> bool:
+    # A revocation that was requested before Flowplane 0.5.0 has no number.
+    return desired.revocation.number > 0 and supports(node.release, Feature.SCOPES)
