@@ -15,6 +15,7 @@ from flowplane_engine.protocol.routes.exported import VIEW_ROUTES_FILE, encode_r
 from flowplane_engine.view.routes import ROUTES
 from msgspec.msgpack import decode
 from tests.formats.recorded import LAST_COMMITS
+from tests.formats.recorded_releases import RECORDED_RELEASES
 
 CONTRACT = "provisioning/workflows/contract.json"
 REPOSITORY = Path(__file__).parents[2]
@@ -26,8 +27,9 @@ def test_the_exported_contract_is_current():
 
 
 @pytest.mark.product
-def test_responses_promise_no_member_that_the_previous_release_lacks():
-    command = ["git", "show", f"{LAST_COMMITS['1.7.0']}:{CONTRACT}"]
+@pytest.mark.parametrize("release", RECORDED_RELEASES)
+def test_responses_promise_no_member_that_an_earlier_release_lacks(release):
+    command = ["git", "show", f"{LAST_COMMITS[release]}:{CONTRACT}"]
     previous = json.loads(subprocess.check_output(command, cwd=REPOSITORY))["responses"]
     current = build_contract()["responses"]
     for name in previous.keys() & current.keys():

@@ -2,9 +2,13 @@
 
 `python -m tests.formats.recorded_releases RELEASE` records a release, once. Unlike a format's recording, this one
 comes from the release's last commit, because the view's files change without a new data format.
+From 1.8.0 on, a second recording has the folders of two cells, and their backup.
 """
 
 import json
+import os
+import shutil
+import subprocess
 import sys
 import tarfile
 import tempfile
@@ -13,6 +17,8 @@ from pathlib import Path
 from tests.formats.application import HALVES, leave_application
 from tests.formats.recorded import LAST_COMMITS, check_out, leave_orders
 from tests.languages.bpmn.build import end, process, service_task, start
+from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
+from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
@@ -21,6 +27,7 @@ from tests.view.settings import OPTIONS, add_draft, change, set_up
 
 # Releases before 1.7.0 cannot keep their history for as long as a recording must last.
 RECORDED_RELEASES = list(LAST_COMMITS)[list(LAST_COMMITS).index("1.7.0") :]
+RELEASES_WITH_CELLS = RECORDED_RELEASES[1:]
 # The recorded webhook, export and source point to this port of the loopback address, on which nothing listens.
 CLOSED_PORT = 1
 # The fields of each list that do not depend on the time of the question.
@@ -43,6 +50,16 @@ def archive_of(release):
     return Path(__file__).with_name(f"release-{release}.tar.xz")
 
 
+def cells_archive_of(release):
+    return archive_of(f"{release}-cells")
+
+
+def unpack(archive, folder):
+    """Unpack a recording, and return the answers that its release gave."""
+    subprocess.run(["tar", "-x", "--no-same-owner", "-f", archive, "-C", folder], check=True)
+    return json.loads((folder / "answers.json").read_text())
+
+
 def read_answers(client):
     """Return every list, and the variables of each instance."""
     answers = {
@@ -56,16 +73,17 @@ def read_answers(client):
 
 
 def leave_history(client):
-    """Leave a completed and a cancelled instance, outside events, and one of each setting."""
+    """Leave a completed and a cancelled instance, outside events, a draft and a sender key."""
     # The history must outlast every run of the test.
     change(client, "PATCH", "retention", completed_days=3650, event_days=3650)
-    set_up(client, CLOSED_PORT)
     add_draft(client)
     change(client, "POST", "sender-keys", name="shop")
     client.deploy(process(start(), service_task("charge"), end(), process_id="history"))
     client.start("history", total=19.9, customer="Zoë")
     failing = client.start("history")
-    paid, declined = client.take_jobs("charge")
+    jobs = {job["processInstanceKey"]: job for job in client.take_jobs("charge")}
+    declined = jobs.pop(failing)
+    (paid,) = jobs.values()
     client.post(f"jobs/{paid['jobKey']}/completion")
     client.post(f"jobs/{declined['jobKey']}/failure", retries=0, errorMessage="The card has expired.")
     client.post(f"process-instances/{failing}/cancellation")
@@ -74,22 +92,52 @@ def leave_history(client):
     wait_until(lambda: len(client.ask("events")["items"]) == 2)
 
 
-def record(release, folder):
+def record_node(release, folder):
     (recording := folder / "recording").mkdir()
     program = check_out(LAST_COMMITS[release], folder)
     with NodeProcess(recording / "data", *OPTIONS, program=program) as node, ViewClient(node.port) as client:
+        set_up(client, CLOSED_PORT)
         leave_history(client)
         leave_application(client, HALVES[0])
         leave_orders(node)
         leave_application(client, HALVES[1])
         (recording / "answers.json").write_text(json.dumps(read_answers(client), indent=1))
         assert node.stop() == 0
-    with tarfile.open(archive_of(release), "x:xz") as archive:
+    pack(recording, archive_of(release))
+
+
+def record_cells(release, folder):
+    """Record two cells of two partitions, and their backup 2, which builds on backup 1."""
+    os.environ.update(FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY=ACCESS_KEY, FLOWPLANE_ENGINE_BACKUP_SECRET_KEY=SECRET_KEY)
+    (recording := folder / "recording").mkdir()
+    program = check_out(LAST_COMMITS[release], folder)
+    with serving(folder) as store:
+        prefix = Prefix(store)
+        with (
+            Cells(recording, *OPTIONS, *prefix.options, partitions=2, program=program) as cluster,
+            ViewClient(cluster.nodes[0].port) as client,
+        ):
+            change(client, "POST", "webhooks", url=f"https://127.0.0.1:{CLOSED_PORT}/")
+            leave_history(client)
+            assert back_up(cluster.nodes[0], 1) == "done"
+            leave_orders(cluster.nodes[0])
+            assert all(node.instances_started() for node in cluster.nodes.values())
+            cluster.wait_for_views()
+            (recording / "answers.json").write_text(json.dumps(read_answers(client), indent=1))
+            assert back_up(cluster.nodes[0], 2) == "done"
+            cluster.stop_all()
+    shutil.copytree(prefix.folder, recording / "backup")
+    pack(recording, cells_archive_of(release))
+
+
+def pack(recording, target):
+    with tarfile.open(target, "x:xz") as archive:
         for path in sorted(recording.rglob("*")):
             if path.is_file() and not path.name.startswith("server.") and path.suffix not in {".ports", ".lock"}:
                 archive.add(path, path.relative_to(recording))
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as temporary:
-        record(sys.argv[1], Path(temporary))
+    for record in (record_node, record_cells):
+        with tempfile.TemporaryDirectory() as temporary:
+            record(sys.argv[1], Path(temporary))

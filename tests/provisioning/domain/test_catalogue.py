@@ -12,10 +12,10 @@ from provisioning import services
 from provisioning.backends.kubernetes.objects.names import pod_of
 from provisioning.domain.catalogue import CHANNELS, SIZES
 from provisioning.domain.cells import cell_of
-from provisioning.domain.releases import RELEASES, EngineKind, ReleaseEntry, is_managed
+from provisioning.domain.releases import RELEASES, EngineKind, ReleaseEntry, is_at_least, is_managed
 from provisioning.models import Channel, Cluster, Release, Size
 from provisioning.services.releases.new_releases import add_releases
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     CATALOGUE_MIGRATIONS,
@@ -118,9 +118,9 @@ def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, regi
 
 @pytest.mark.django_db
 def test_the_migration_keeps_what_operators_named_or_added() -> None:
-    # Before an upgrade, the catalogue lacks the release that `bootstrap` adds after the migrations.
-    Channel.objects.filter(default_release=CURRENT_RELEASE).update(default_release=PREVIOUS_RELEASE)
-    Release.objects.filter(pk=CURRENT_RELEASE).delete()
+    # Before an upgrade, the catalogue lacks the releases that `bootstrap` adds after the migrations.
+    Channel.objects.filter(default_release=CURRENT_RELEASE).update(default_release="1.7.0")
+    Release.objects.filter(pk__in=[version for version in VERSIONS if is_at_least(version, "1.8.0")]).delete()
     former = Release.objects.create(version="8.5.9")
     Channel.objects.create(slug="frozen", name="Frozen", default_release=former).releases.add(former)
     Size.objects.filter(slug="micro").update(name="Our own", memory_mib=500)

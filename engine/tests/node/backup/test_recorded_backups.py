@@ -6,12 +6,13 @@ import pytest
 from flowplane_engine.node.backup.contents import BACKUP_FORMAT, ONE_CELL_FORMAT
 from tests.formats.recorded import assert_orders_finish, program_soon_after
 from tests.formats.recorded_backups import FIRST_RELEASES, archive_of, layout_of
+from tests.formats.recorded_releases import RELEASES_WITH_CELLS, cells_archive_of, read_answers, unpack
 from tests.node.backup.store import back_up
 from tests.node.cells.cells import Cells
 from tests.node.cluster.client import Client
 from tests.node.process import ROOT, NodeProcess
 from tests.view.client import ViewClient
-from tests.view.settings import read_files, read_settings
+from tests.view.settings import OPTIONS, read_files, read_settings
 
 
 def upload_recording(version, prefix):
@@ -49,6 +50,23 @@ def test_a_backup_of_several_cells_is_restored_and_followed_by_a_new_one(prefix,
         assert_orders_finish(cluster)
 
         assert back_up(cluster.nodes[1], 3) == "done"
+
+
+@pytest.mark.product
+@pytest.mark.parametrize("release", RELEASES_WITH_CELLS)
+def test_a_releases_backup_of_two_cells_is_restored_with_its_history(release, prefix, tmp_path, tmp_path_factory):
+    recording = tmp_path_factory.mktemp("recording")
+    answers = unpack(cells_archive_of(release), recording)
+    for path in (recording / "backup").rglob("*"):
+        if path.is_file():
+            prefix.write(str(path.relative_to(recording / "backup")), path.read_bytes())
+    program = program_soon_after(cells_archive_of(release))
+
+    with Cells(tmp_path, *OPTIONS, *prefix.restoring(2), partitions=2, program=program) as cluster:
+        cluster.wait_for_views()
+        with ViewClient(cluster.nodes[0].port) as client:
+            assert read_answers(client) == answers
+        assert_orders_finish(cluster, other_instances=2)
 
 
 def test_the_manual_names_the_release_of_every_backup_format():
