@@ -11,8 +11,8 @@ Layers = list[frozenset[str]]
 
 
 def contracts() -> list[Layers]:
-    """Return the layers of each layers contract, outermost first, in the order of pyproject.toml."""
-    linter = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
+    """Return the layers of each layers contract, outermost first, in the order of .importlinter.toml."""
+    linter = tomllib.loads((ROOT / ".importlinter.toml").read_text())["tool"]["importlinter"]
     return [[_names(line) for line in entry["layers"]] for entry in linter["contracts"] if entry["type"] == "layers"]
 
 

@@ -32,6 +32,7 @@ def test_the_help_lists_the_common_targets_and_on_request_the_others():
     [
         ("bench NAME=view", "bench-view", "tools.bench.view"),
         ("chaos NAME=product", "chaos-product", "tools.bench.chaos"),
+        ("chaos NAME=operations", "chaos-operations", "tests/provisioning/simulation"),
         ("chaos NAME=region", "drill-region", "tools.bench.region_drill"),
         ("chaos NAME=static-stability", "static-stability", "test_static_stability.py"),
         ("test-all NAME=faults", "test-faults", "tests.runner faults"),
