@@ -52,7 +52,7 @@ def test_unfinished_notes_and_uncommitted_files_are_refused(checkout, name, mess
 
 
 def test_a_failed_build_leaves_neither_its_files_nor_earlier_ones(tmp_path, monkeypatch):
-    def fail(folder):
+    def fail(folder, _options):
         (folder / "first.whl").touch()
         raise SetupError("The second wheel failed.")
 
@@ -60,7 +60,7 @@ def test_a_failed_build_leaves_neither_its_files_nor_earlier_ones(tmp_path, monk
     monkeypatch.setattr(release, "CHECKOUT", tmp_path)
     monkeypatch.setattr(release, "run_as_command", lambda action: action())
     monkeypatch.setattr("os.geteuid", lambda: 0)
-    monkeypatch.setattr(artifacts, "build_wheels", fail)
+    monkeypatch.setattr(release, "_build", fail)
     with pytest.raises(SetupError, match="second wheel"):
         release.main([])
     assert list((tmp_path / "dist").iterdir()) == []
