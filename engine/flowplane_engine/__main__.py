@@ -10,9 +10,10 @@ import sys
 
 from flowplane_engine.node.settings import Settings, read_settings
 from flowplane_engine.node.startup.data import open_data
-from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.folder import DataFolder, explaining_lacks
 from flowplane_engine.storage.log.program import choose_program
 from flowplane_engine.storage.log.server import PrivateLogServer
+from flowplane_engine.support.descriptors import raise_descriptor_limit
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.redaction import start_logging
 from flowplane_engine.testing.command import serve_tests
@@ -30,6 +31,7 @@ def main() -> None:
         # A container's first process ignores a signal that it has no handler for, and a restore may take a while.
         signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     try:
+        raise_descriptor_limit()
         _choose_log_server(settings.log_server_program)
         folder = DataFolder(settings.data, settings.layout)
         if settings.is_test:
@@ -37,7 +39,8 @@ def main() -> None:
         elif settings.salvage:
             _salvage(folder)
         else:
-            _serve(settings, folder)
+            with explaining_lacks(folder.path):
+                _serve(settings, folder)
     except CannotRun as error:
         # Print the code for the control plane, which is not this process's parent and cannot see its exit status.
         sys.stderr.write(f"flowplane-engine: {error} [{error.problem.code}]\n")

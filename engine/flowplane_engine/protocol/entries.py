@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
+
+from flowplane_engine.support.file_errors import ignoring_lost_file
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -85,8 +86,8 @@ class Mark(msgspec.Struct):
 
     @classmethod
     def read(cls, data: Path) -> Mark | None:
-        """Return a folder's mark, if it has a readable one."""
-        with suppress(OSError, msgspec.MsgspecError, UnicodeError):
+        """Return a folder's mark, if it has an intact one. Raises `OSError` if its file cannot be read now."""
+        with ignoring_lost_file(msgspec.MsgspecError, UnicodeError):
             return msgspec.json.decode((data / "replicated").read_bytes(), type=cls)
         return None
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import fcntl
 import os
 import time
@@ -15,6 +14,7 @@ from flowplane_engine.storage.layout import CELLS_FORMAT, FORMAT, Layout
 from flowplane_engine.storage.log.last_record import LastRecord, open_last_records
 from flowplane_engine.storage.snapshots import SnapshotFolder
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.file_errors import find_lack
 from flowplane_engine.support.files import sync, write_durably
 
 if TYPE_CHECKING:
@@ -34,8 +34,19 @@ def explaining_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        problem = Problem.DISK_FULL if error.errno == errno.ENOSPC else Problem.FOLDER_NOT_WRITABLE
+        problem = find_lack(error) or Problem.FOLDER_NOT_WRITABLE
         raise CannotRun(problem, f"The folder {path} cannot be used: {error.strerror}.") from error
+
+
+@contextmanager
+def explaining_lacks(path: Path) -> Iterator[None]:
+    """Convert only the errors that a lack of resources or permissions has caused to `CannotRun`."""
+    try:
+        yield
+    except OSError as error:
+        if (problem := find_lack(error)) is None:
+            raise
+        raise CannotRun(problem, f"The node cannot use {error.filename or path}: {error.strerror}.") from error
 
 
 class DataFolder:

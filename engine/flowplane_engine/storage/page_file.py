@@ -6,6 +6,7 @@ import errno
 import logging
 import shutil
 import sqlite3
+import stat
 import threading
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Final
@@ -14,6 +15,7 @@ from zlib import crc32
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.storage.scrubbing import BLOCK_BYTES, scrub
+from flowplane_engine.support.file_errors import check_access, is_file_lost
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -44,6 +46,21 @@ _SUM: Final = "SELECT coalesce(sum(name % ?1 + rank % ?1 + key % ?1 + (key - dis
 # Longer than one of the node's own reads.
 _LOCK_SECONDS: Final = 0.05
 _PRIME: Final = 2**31 - 1
+# With these errors, the system has refused something, and SQLite has found nothing wrong with the content.
+_REFUSALS: Final = (
+    "SQLITE_BUSY",
+    "SQLITE_CANTOPEN",
+    "SQLITE_IOERR_ACCESS",
+    "SQLITE_IOERR_DELETE",
+    "SQLITE_IOERR_LOCK",
+    "SQLITE_IOERR_MMAP",
+    "SQLITE_IOERR_NOMEM",
+    "SQLITE_IOERR_RDLOCK",
+    "SQLITE_IOERR_SHM",
+    "SQLITE_IOERR_WRITE",
+    "SQLITE_PERM",
+    "SQLITE_READONLY",
+)
 # The row that describes the last checkpoint.
 CHECKPOINT_KEY: Final = 0
 
@@ -170,13 +187,33 @@ class PageFile:
             self._connection = None
 
     def explain(self, error: Exception) -> PagesFailed:
-        """Return the failure for an error. A full disk leaves the last checkpoint intact."""
+        """Return the failure for an error. A lack of resources or permissions leaves the last checkpoint intact."""
         name = getattr(error, "sqlite_errorname", type(error).__name__)
         folder = next(it for it in self._folder.absolute().parents if it.exists())
-        if name != "SQLITE_FULL" and shutil.disk_usage(folder).free >= FULL_BYTES:
+        if name == "SQLITE_FULL" or shutil.disk_usage(folder).free < FULL_BYTES:
+            self._failure = errno.ENOSPC, "the disk has no space for the page file"
+        elif isinstance(error, OSError) and not is_file_lost(error):
+            self._failure = error.errno or errno.EAGAIN, f"the page file cannot be used now ({error.strerror})"
+        elif name.startswith(_REFUSALS) and not self._is_gone():
+            self._failure = self._find_refusal(), f"the page file cannot be used now ({name})"
+        else:
             return self.give_up(name)
-        self._failure = errno.ENOSPC, "the disk has no space for the page file"
         return PagesFailed(*self._failure)
+
+    def _is_gone(self) -> bool:
+        """Return whether a file that should exist was deleted or replaced, which SQLite reports like a refusal."""
+        try:
+            return not stat.S_ISREG(self._path.stat().st_mode)
+        except OSError as error:
+            return is_file_lost(error) and (self.is_open or self._is_read_only)
+
+    def _find_refusal(self) -> int:
+        """Return the system's error number as far as it can be found, because SQLite does not pass it on."""
+        try:
+            check_access(self._folder.parent)
+        except OSError as error:
+            return error.errno or errno.EAGAIN
+        return errno.EAGAIN
 
     # SQLite -----------------------------------------------------------------------------------------------------------
 

@@ -7,6 +7,7 @@ are damaged, do not match or are older than a snapshot, they are made again from
 
 from __future__ import annotations
 
+import errno
 import logging
 import secrets
 import shutil
@@ -21,6 +22,7 @@ from flowplane_engine.core.state.snapshot import list_memory
 from flowplane_engine.storage.page_file import CHECKPOINT_KEY, PageFile
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import PAGES, Snapshot, SnapshotDamaged, read_snapshot, write_snapshot
+from flowplane_engine.support.file_errors import is_file_lost
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -85,7 +87,7 @@ class Paging:
     def start_replay(self) -> Replay:
         """Load the last checkpoint if it can be used, or else the newest snapshot."""
         self._reopen()
-        newest = max(self._snapshots.positions, default=0)
+        newest = max(self._snapshots.read_positions(), default=0)
         if (found := self._find_checkpoint()) is None or found[0].position < newest:
             return self.start_from(self._snapshots.load_newest())
         checkpoint, head = found
@@ -175,6 +177,9 @@ class Paging:
         try:
             return read_checkpoint(self.file, self._snapshots)
         except (OSError, SnapshotDamaged, msgspec.DecodeError) as error:
+            # On a full disk, only deleting these files may make room to go on.
+            if isinstance(error, OSError) and not is_file_lost(error) and error.errno != errno.ENOSPC:
+                raise
             logger.warning("checkpoint_unusable partition=%d reason=%s", self._layout[0], type(error).__name__)
             return None
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.storage.backup_location import parse_owner
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.file_errors import ignoring_lost_file
 from flowplane_engine.support.files import write_durably
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def mark_replaced(folder: Path, owner: int) -> None:
 
 def check_not_replaced(folder: Path, placement: int | None) -> None:
     """Raise `CannotRun` if the folder has the mark of a higher placement."""
-    with suppress(OSError):
+    with ignoring_lost_file():
         if placement is not None and (owner := parse_owner((folder / _FILE).read_bytes()) or 0) > placement:
             raise explain_replacement(owner)
 

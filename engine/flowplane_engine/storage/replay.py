@@ -6,7 +6,6 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.state.snapshot import Prepare, keep_in_memory, load_state
 from flowplane_engine.core.state.state import State
 from flowplane_engine.core.state.version_runs import VersionRun
@@ -107,7 +106,8 @@ class Replay:
         self.engine.state.now = batch.time
 
     def _explain(self, error: Exception) -> Exception:
-        if isinstance(error, MemoryError | PagesFailed):
+        # A record may need a module that is loaded late, which takes descriptors and memory.
+        if isinstance(error, MemoryError | OSError | ImportError):
             return error
         if (pages := self.engine.state.pages).is_from_checkpoint:
             # The snapshot and the log may be intact.

@@ -24,6 +24,7 @@ from flowplane_engine.storage.replay import RecordNotApplied, Replay
 from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.file_errors import check_access, find_lack
 from flowplane_engine.support.files import rename_durably
 
 if TYPE_CHECKING:
@@ -59,7 +60,10 @@ async def salvage(folder: DataFolder) -> str:
         folder.open()
         return await _salvage(folder)
     except (RecordNotApplied, UnknownRecord, LogUnavailable, OSError) as error:
-        raise CannotRun(Problem.DATA_DAMAGED, f"The data in {folder.path} cannot be salvaged: {error}.") from error
+        problem = Problem.LOG_SERVER_FAILED if isinstance(error, LogUnavailable) else Problem.DATA_DAMAGED
+        raise CannotRun(
+            find_lack(error) or problem, f"The data in {folder.path} cannot be salvaged: {error}."
+        ) from error
 
 
 def count_lost_keys(lost_records: int) -> int:
@@ -74,6 +78,8 @@ def count_keys_since(time: int) -> int:
 
 def apply_stored_records(replay: Replay, folder: DataFolder, partition: int) -> int:
     """Apply the records in the log server's files, up to the first missing one. Return the last known position."""
+    # The search would pass over a folder that it may not read, and its records would count as lost.
+    check_access(folder.log / "jetstream")
     records = find_records(folder.log, stream_name(partition))
     while replay.position + 1 in records:
         replay.apply(records[replay.position + 1])

@@ -11,7 +11,7 @@ import resource
 import shutil
 import struct
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from io import BytesIO
 from pathlib import Path
@@ -21,6 +21,7 @@ from flowplane_engine.core.tables.snapshot_rows import Tables, write_tables
 from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.file_errors import is_file_lost, list_folder
 from flowplane_engine.support.files import rename_durably
 
 logger = logging.getLogger(__name__)
@@ -66,13 +67,21 @@ class SnapshotFolder:
         self.find_format = find_format
         self.path = path
         self._damaged: list[int] = []
+        self._listed: list[int] = []
         for left in path.glob("*.new"):
             left.unlink()
 
     @property
     def positions(self) -> list[int]:
-        """The positions of all snapshots, the newest first."""
-        return sorted(list_snapshots(self.path), reverse=True)
+        """The positions of all snapshots, the newest first. While the folder cannot be read, the last known ones."""
+        with suppress(OSError):
+            self.read_positions()
+        return self._listed
+
+    def read_positions(self) -> list[int]:
+        """Like `positions`, but raise `OSError` while the folder cannot be read."""
+        self._listed = sorted(list_snapshots(self.path), reverse=True)
+        return self._listed
 
     @property
     def covered_position(self) -> int:
@@ -85,14 +94,17 @@ class SnapshotFolder:
 
         Raises:
             CannotRun: a later release wrote it.
+            OSError, MemoryError: it cannot be read now, and may be intact.
         """
         self._damaged = []
-        for position in self.positions:
+        for position in self.read_positions():
             try:
                 return read_snapshot(self._file(position), position)
             except (OSError, SnapshotDamaged) as error:
                 if getattr(error, "errno", None) == errno.ENOMEM:
                     raise MemoryError from None
+                if isinstance(error, OSError) and not is_file_lost(error):
+                    raise
                 logger.error("snapshot_damaged position=%d reason=%s", position, error)
                 self._damaged.append(position)
         return None
@@ -117,7 +129,7 @@ class SnapshotFolder:
     def publish(self, position: int) -> None:
         """Publish a written snapshot, and delete all but the newest two."""
         rename_durably(self._new_file(position), self._file(position))
-        for superfluous in self.positions[KEPT:]:
+        for superfluous in self.read_positions()[KEPT:]:
             self._file(superfluous).unlink()
 
     def save(self, position: int, list_tables: Callable[[], Tables]) -> None:
@@ -190,8 +202,10 @@ class SnapshotFolder:
 
 
 def list_snapshots(folder: Path) -> dict[int, Path]:
-    """Return the snapshot files in a folder, by their positions."""
-    return {int(file.stem): file for file in folder.glob("*.snapshot") if file.stem.isdecimal()}
+    """Return the snapshot files in a folder, by their positions. Raises `OSError`."""
+    return {
+        int(file.stem): file for file in list_folder(folder) if file.suffix == ".snapshot" and file.stem.isdecimal()
+    }
 
 
 def write_snapshot(file: BinaryIO, data_format: int, position: int, tables: Tables) -> None:

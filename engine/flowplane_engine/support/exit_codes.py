@@ -23,6 +23,7 @@ class Problem(Enum):
     PARTITIONS_ADDED = "partitions_added", 14
     REPLACED = "replaced", 15
     CONTINUING = "continuing", 16
+    LACKS_RESOURCES = "lacks_resources", 17
 
     def __init__(self, code: str, exit_code: int) -> None:
         self.code = code

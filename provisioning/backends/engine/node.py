@@ -54,6 +54,7 @@ EXITS = {
     14: ("partitions_added", "the cluster has more partitions, which the node runs from its next start"),
     15: ("replaced", "the cluster now runs in another region"),
     CONTINUING_EXIT: ("continuing", "it continues without the lost data from its next start"),
+    17: ("lacks_resources", "it could not get enough open files, processes or memory"),
 }
 # The exit statuses of a node whose restore has failed.
 _RESTORE_EXITS = {STORE_EXIT: RestoreFault.STORE_UNAVAILABLE, 11: RestoreFault.BACKUP_UNUSABLE, 12: None}
@@ -107,6 +108,9 @@ class NodeStatus(StrEnum):
     DISK_FULL = "disk_full"
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
+    OUT_OF_MEMORY = "out_of_memory"
+    LACKS_RESOURCES = "lacks_resources"
+    FOLDER_NOT_WRITABLE = "folder_not_writable"
     LOG_SERVER_FAILED = "log_server_failed"
     LOG_UNAVAILABLE = "log_unavailable"
     LOG_LOST_RECORDS = "log_lost_records"
@@ -164,6 +168,15 @@ _STATUS_MESSAGES = {
     NodeStatus.MEMORY_FULL: (
         "The engine's memory is full, so no new work starts and timers wait. See the cluster's alerts, and free memory "
         "or choose a larger size."
+    ),
+    NodeStatus.OUT_OF_MEMORY: "The engine gets too little memory to open its files. It keeps retrying.",
+    NodeStatus.LACKS_RESOURCES: with_note(
+        "The engine cannot open its files for lack of system resources. It keeps retrying.",
+        "Check the machine's limits for open files and processes.",
+    ),
+    NodeStatus.FOLDER_NOT_WRITABLE: with_note(
+        "The engine is not allowed to use some of its files. Work resumes when an operator has corrected that.",
+        "Check the owner and the modes in its data folder, and that the disk is not read-only.",
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
     NodeStatus.LOG_UNAVAILABLE: with_note(

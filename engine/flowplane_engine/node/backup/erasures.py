@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -17,6 +16,7 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.encryption import Cipher
+from flowplane_engine.support.file_errors import ignoring_lost_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -112,7 +112,7 @@ class ErasureCopy:
 
 
 def _read(file: Path) -> list[Erasure]:
-    with suppress(OSError, msgspec.MsgspecError, UnicodeError):
+    with ignoring_lost_file(msgspec.MsgspecError, UnicodeError):
         return msgspec.json.decode(file.read_bytes(), type=list[Erasure])
     return []
 

@@ -48,7 +48,10 @@ class KeptState:
     def keep(self, engine: Engine) -> None:
         """Save the state in memory, unless a file from before a restart goes further. The engine must not change."""
         position = self._log.last_position
-        earlier = self._files.load_newest()
+        earlier = None
+        # Memory may have the only copy, so no error may end the node here.
+        with suppress(OSError):
+            earlier = self._files.load_newest()
         if earlier is not None and earlier.position > position:
             self.position = earlier.position
             self._state = partial(read_tables, earlier.state)

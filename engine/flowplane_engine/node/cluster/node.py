@@ -136,6 +136,9 @@ class ClusterNode(Node):
             return "majority_lost"
         if any(replica.kept.position is not None for replica in self.replicas.values()):
             return "log_lost_records"
+        for replica in self.replicas.values():
+            if replica.lack is not None:
+                return replica.lack.code
         if self._server is not None and self._server.has_failed:
             return Problem.LOG_SERVER_FAILED.code
         if any(replica.watch.is_unavailable for replica in self.replicas.values()):

@@ -17,6 +17,7 @@ from flowplane_engine.node.partitions.replica import Replica, loading
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import AnotherWriter, LogUnavailable, RecordsLost
 from flowplane_engine.storage.log.replicated import ReplicatedLog
+from flowplane_engine.support.file_errors import find_lack
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.replay import Replay
     from flowplane_engine.support.clock import EngineClock
+    from flowplane_engine.support.exit_codes import Problem
 
 logger = logging.getLogger(__name__)
 
@@ -46,6 +48,7 @@ class ClusterReplica(Replica):
         term: the position of the record with which this node took over; 0 unless it leads.
         is_current: since it was last loaded, the state has reached the log's end.
         is_loaded: the state is a snapshot's or later, so `log.last_position` is where a new log would begin.
+        lack: the resource or permission without which the state cannot be loaded.
         report_change: tells the other nodes at once that this node has taken over or given up.
         fetch_snapshot: copies a peer's snapshot, and returns whether that has worked.
     """
@@ -64,6 +67,7 @@ class ClusterReplica(Replica):
         self.term = 0
         self.is_current = False
         self.is_loaded = False
+        self.lack: Problem | None = None
         self._connection = connection
         self._announced: deque[bytes] = deque()
         self._announced_bytes = 0
@@ -136,7 +140,13 @@ class ClusterReplica(Replica):
                     await self.snapshotting.cancel()
             except MemoryInvalid:
                 pass
-            except PagesFailed:
+            except OSError as error:
+                lack = find_lack(error)
+                if lack is None and not isinstance(error, PagesFailed):
+                    raise
+                if lack is not None and lack is not self.lack:
+                    logger.error("node_blocked problem=%s reason=%s", lack.code, error)
+                self.lack = lack
                 await asyncio.sleep(_RELOAD_SECONDS)
             except _Behind:
                 while not self._is_stopping and not await self.fetch_snapshot(self):
@@ -175,6 +185,7 @@ class ClusterReplica(Replica):
             self.is_loaded = True
             self.count_snapshots()
             await self._catch_up(replay)
+        self.lack = None
         return replay
 
     # Following --------------------------------------------------------------------------------------------------------

@@ -273,7 +273,8 @@ class Partition:
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
             self.counts.failures += 1
-            is_unreadable = isinstance(error.__cause__ or error, PagesFailed)
+            # Such an error is not the fault of the item, which must therefore not be set aside.
+            is_unreadable = isinstance(error.__cause__ or error, OSError)
             self._failure = MemoryInvalid(complete_events, None if is_unreadable else detach_item(error))
             self._wake.set()
             logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import errno
 import logging
 from typing import TYPE_CHECKING, Final
 
@@ -16,6 +15,7 @@ from flowplane_engine.storage.log.errors import AnotherWriter, LogDamaged, LogUn
 from flowplane_engine.storage.log.private import PrivateLogs
 from flowplane_engine.support.clock import EngineClock
 from flowplane_engine.support.exit_codes import Problem
+from flowplane_engine.support.file_errors import find_lack
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.capacity import Capacity
@@ -102,13 +102,10 @@ class SingleNode(Node):
         except AnotherWriter:
             logger.error("log_has_another_writer")
         except (LogUnavailable, OSError) as error:
-            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            if is_full:
-                problem = Problem.DISK_FULL
-            else:
-                problem = Problem.LOG_SERVER_FAILED
+            lack = find_lack(error)
+            problem = lack or Problem.LOG_SERVER_FAILED
             # A damaged page file does not block the node, because it is simply rebuilt.
-            if problem is not self._problem and (is_full or not isinstance(error, PagesFailed)):
+            if problem is not self._problem and (lack or not isinstance(error, PagesFailed)):
                 self._problem = problem
                 logger.error("node_blocked problem=%s reason=%s", problem.code, error)
             await asyncio.sleep(_RETRY_SECONDS)

@@ -15,6 +15,7 @@ from flowplane_engine.node.server.http import HttpService, serve_nothing
 from flowplane_engine.node.server.http1 import Http1Connection
 from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.node.server.method import Method
+from flowplane_engine.support.descriptors import count_client_descriptors
 
 LOG = logging.getLogger(__name__)
 
@@ -39,6 +40,7 @@ class RpcServer:
         self.methods = methods
         self.service = service
         self._limits = limits
+        self._max_connections = min(limits.connections, count_client_descriptors())
         self._budget = ByteBudget(limits.buffered_bytes)
         self._certificate: CertificateFiles | None = None
         self._listener: socket.socket | None = None
@@ -120,7 +122,7 @@ class RpcServer:
                 LOG.warning("Cannot accept connections: %s", error.strerror)
                 await asyncio.sleep(_PAUSE_AFTER_ERROR_SECONDS)
                 continue
-            if len(self._connections) >= self._limits.connections:
+            if len(self._connections) >= self._max_connections:
                 client.close()
                 if not self._is_full:
                     LOG.warning("Refusing connections, since there are %d.", len(self._connections))

@@ -19,6 +19,7 @@ from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import RecordNotApplied
 from flowplane_engine.storage.salvage import apply_stored_records, count_keys_since, count_lost_keys
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.file_errors import find_lack
 from flowplane_engine.support.files import sync
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
         for partition in folder.layout.partition_ids:
             _save_what_is_left(folder, partition, settings, decision)
     except (RecordNotApplied, UnknownRecord, PagesFailed) as error:
+        if find_lack(error):
+            raise
         message = f"The cluster cannot continue from the data in {folder.path}: {error}. Restore a backup."
         raise CannotRun(Problem.DATA_DAMAGED, message) from error
     sync(folder.path / "position")

@@ -128,8 +128,9 @@ async def _update_view(node: _IdleNode, versions: DataVersions, settings: Settin
             if not has_gap and not stored.needs_copy:
                 return
             has_gap = stored.needs_copy
+    # A view replaces damaged files by itself, so damage is not why it fails each time.
     message = "The history keeps failing before it has read the single node's log. The data is still the single node's."
-    raise CannotRun(Problem.DATA_DAMAGED, message)
+    raise CannotRun(Problem.LACKS_RESOURCES, message)
 
 
 async def _run_view(child: ViewChild, last_event: int) -> Stored | None:

@@ -306,8 +306,9 @@ class ViewKeeper:
             except Exception as error:  # noqa: BLE001 - whatever it is, the view is started again
                 logger.error("view_failed reason=%s", describe_failure(error))
             self._node.idling.note_work()
-            if self._node.layout.is_cluster and not Generation.read(self._data).number:
-                self._own = replace(self._own, number=0)
+            with suppress(OSError):
+                if self._node.layout.is_cluster and not Generation.read(self._data).number:
+                    self._own = replace(self._own, number=0)
             if loop.time() - started_at > _MAX_RESTART_SECONDS:
                 pause = 0.5
             else:

@@ -11,6 +11,7 @@ import os
 import shutil
 from typing import TYPE_CHECKING
 
+from flowplane_engine.support.file_errors import list_folder
 from flowplane_engine.support.files import rename_durably, sync
 
 if TYPE_CHECKING:
@@ -39,7 +40,7 @@ class SafetyCopy:
         originals = list(self._folder.rglob("*"))
         if shutil.disk_usage(self._folder.parent).free < sum(path.stat().st_size for path in originals) + _SPARE_BYTES:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        if not originals:
+        if not list_folder(self._folder):
             return
         shutil.copytree(self._folder, self._unfinished)
         # The originals too: a server may have died between a write and its sync, and that record counts from now on.

@@ -16,6 +16,7 @@ from flowplane_engine.storage.log.errors import LogUnavailable, StorageDisabled
 from flowplane_engine.storage.log.program import find_program
 from flowplane_engine.storage.log.safety_copy import SafetyCopy
 from flowplane_engine.support.children import exit_with_parent
+from flowplane_engine.support.file_errors import check_access
 from flowplane_engine.support.process_use import count_child
 
 if TYPE_CHECKING:
@@ -78,6 +79,8 @@ class LogServer:
             OSError: the folder or the program cannot be used.
         """
         self.folder.mkdir(mode=0o700, exist_ok=True)
+        # The server would take a file that it may not open for a lost one, and go on without it.
+        check_access(self.folder / "jetstream")
         configuration = self.folder / "server.conf"
         common = _CONFIGURATION.format(
             name=self.name, max_payload=MAX_PAYLOAD_BYTES, user=USER, system_user=SYSTEM_USER
@@ -134,6 +137,7 @@ class PrivateLogServer(LogServer):
         self.folder.mkdir(mode=0o700, exist_ok=True)
         for stale in self.folder.glob("*.ports"):
             stale.unlink()
+        check_access(self.folder / "jetstream")
         self.safety_copy.take()
         self.password = "key" + secrets.token_hex(24)
         self.launch(_PRIVATE_CONFIGURATION, self.password)
