@@ -14,8 +14,6 @@ from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster, DesiredSize, ObservedCluster, TaskState
 
-# Only the node that was asked for a backup knows its progress, so it is always the same one.
-BACKUP_NODE = 0
 # Only a node that was asked for a backup knows its progress. Another is asked if that one falls silent.
 _BACKUP_ORDER = (TaskState.DONE, TaskState.RUNNING, TaskState.FAILED, TaskState.ABSENT)
 # A download that has not begun must be requested while others run.

@@ -11,10 +11,10 @@ from uuid import UUID
 from common.errors import Permanent, Temporary
 from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.client import NodeClient
-from provisioning.backends.engine.cluster import BACKUP_NODE
+from provisioning.backends.engine.cluster import choose_backup_node
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.log_excerpt import build_excerpt
-from provisioning.backends.engine.node import Node, find_restore_failure
+from provisioning.backends.engine.node import Node, NodeReport, NodeStatus, find_restore_failure
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
@@ -36,6 +36,7 @@ from provisioning.backends.kubernetes.client.throttle import Throttle
 from provisioning.backends.kubernetes.client.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
+from provisioning.backends.kubernetes.node_states import query_nodes
 from provisioning.backends.kubernetes.objects.kinds import (
     CLAIM,
     NAMESPACE,
@@ -205,7 +206,9 @@ class KubernetesBackend:
         workload = read_workload(self._api, desired.cluster_id)
         require_safe_start(desired, workload)
         is_start = not workload.replicas
-        replicas = max(workload.replicas_to_keep(desired), needed)
+        # A node whose pod has not ended yet then comes back as soon as that pod is gone.
+        ending = [node_id + 1 for node_id in workload.live_pods if node_id in desired.node_ids]
+        replicas = max(workload.replicas_to_keep(desired), needed, *ending)
         starts = max(workload.starts + is_start, 1)
         finalized = self._writer.apply_all(desired, fenced, workload, starts=starts, replicas=replicas)
         if workload.stateful_set is None and FORMER_STOPPED in fenced.annotations:
@@ -283,7 +286,9 @@ class KubernetesBackend:
         """
         assert desired.backup is not None
         self.store_access.require_usable(desired.release.version)
-        self._node(desired, self._writer.acquire(desired, fencing_token), BACKUP_NODE).back_up(desired.backup)
+        fenced = self._writer.acquire(desired, fencing_token)
+        node_id = choose_backup_node(desired.size, self._find_reports(desired, fenced))
+        self._node(desired, fenced, node_id).back_up(desired.backup)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. Raises the same errors as `back_up`.
@@ -320,7 +325,7 @@ class KubernetesBackend:
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         fenced = self._writer.acquire(desired, fencing_token)
-        for node_id in desired.node_ids:
+        for node_id in self._find_reports(desired, fenced).keys() & desired.node_ids:
             self._node(desired, fenced, node_id).delete_previous()
 
     def delete(self, cluster_id: UUID, *, fencing_token: int) -> bool:
@@ -397,6 +402,12 @@ class KubernetesBackend:
     @cached_property
     def _authority(self) -> Authority:
         return load_authority(self._settings.ca_cert, self._settings.ca_key)
+
+    def _find_reports(self, desired: DesiredCluster, fenced: FencedNamespace) -> dict[int, NodeReport]:
+        """Return the status of each node that responds."""
+        states = query_nodes(self._api, fenced.namespace, desired, read_workload(self._api, desired.cluster_id))
+        reports = {node_id: state.report for node_id, state in states.items()}
+        return {node_id: report for node_id, report in reports.items() if report.status is not NodeStatus.NO_RESPONSE}
 
     def _node(self, desired: DesiredCluster, fenced: FencedNamespace, node_id: int) -> Node:
         return Node(PodProxyClient(self._api, fenced.namespace, node_id, cell_of(desired.size, node_id)))

@@ -30,7 +30,7 @@ def ensure_cluster_secret(api: Api, fenced: FencedNamespace, workload: Workload)
     present = None if fenced.is_new else api.get(SECRET, fenced.namespace, CLUSTER_SECRET)
     if value := cluster_secret_in(present):
         return value
-    if any(pod.is_engine_up for pod in workload.live_pods.values()):
+    if any(pod.is_engine_up or pod.is_machine_silent for pod in workload.awaited_pods.values()):
         return ""
     if present is not None:
         api.delete(SECRET, fenced.namespace, CLUSTER_SECRET, uid=str(meta(present)["uid"]))

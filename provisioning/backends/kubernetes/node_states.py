@@ -5,7 +5,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 
-from provisioning.backends.engine.cluster import BACKUP_NODE
+from provisioning.backends.engine.cluster import backup_nodes
 from provisioning.backends.engine.node import Node, NodeReport, NodeStatus, Transfer
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
@@ -58,6 +58,7 @@ def _query_node(client: PodProxyClient, desired: DesiredCluster, pod: Pod) -> No
         # A lost response must not cause a serving node to be stopped before the backup is known to be good.
         node = Node(replace(client, must_respond=pod.is_ready))
         state = replace(state, fetch=node.restore_state(desired.data))
-    if desired.backup is not None and client.node_id == BACKUP_NODE:
+    has_responded = state.report.status is not NodeStatus.NO_RESPONSE
+    if desired.backup is not None and has_responded and client.node_id in backup_nodes(desired.size):
         state = replace(state, backup=Node(client).backup_state(desired.backup))
     return state

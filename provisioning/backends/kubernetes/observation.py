@@ -7,11 +7,11 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from provisioning.backends.engine.cluster import (
-    BACKUP_NODE,
     choose_loss,
     choose_message,
     find_damaged_cells,
     least_advanced,
+    most_advanced,
     with_damage,
     with_health,
     with_loss,
@@ -27,6 +27,7 @@ from provisioning.backends.engine.node import (
 )
 from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.node_states import NodeState
+from provisioning.backends.kubernetes.objects.events import explain_missing_pod, explain_waiting_pod
 from provisioning.backends.kubernetes.objects.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.objects.names import RESERVED
 from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
@@ -60,6 +61,7 @@ SERVICE_EDGES = {"nodePort": "nodePort", "loadBalancer": "port"}
 LATE_SECONDS = 30.0
 # Namespace, StatefulSet, pods, claims, node status, and one list per kind, for a single node. A test checks this count.
 OBSERVE_REQUESTS = 13
+_PASSING_MESSAGES = (STARTING_MESSAGE, NodeStatus.STOPPING.message)
 _UNIX_EPOCH = datetime.fromtimestamp(0, UTC)
 # The conditions that Kubernetes sets to True when a namespace's deletion is blocked.
 _BLOCKING_CONDITIONS = (
@@ -110,7 +112,7 @@ class Observation:
             return absent
         pods = self._workload.pods
         download = self._download
-        backup, backup_detail = self._state(BACKUP_NODE).backup
+        backup, backup_detail = most_advanced(state.backup for state in self._objects.nodes.values())
         exits = [(node_id, pod.explain_termination()) for node_id, pod in pods.items()]
         observed = replace(
             absent,
@@ -125,7 +127,7 @@ class Observation:
             backup=backup,
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
-            has_outdated_settings=any(map(self._has_outdated_settings, self._pods.values())),
+            has_outdated_settings=any(map(self._has_outdated_settings, self._workload.awaited_pods.values())),
             has_reservation=RESERVED in annotations_in(self._objects.namespace),
             waits_for=self._waits_for() or download.message or backup_detail,
             observe_requests=self._count_requests(),
@@ -165,6 +167,7 @@ class Observation:
         if any(node_id not in self._pods for node_id in self._expected_nodes):
             return self._age(self._workload.stateful_set) > 5
         waiting = (pod for pod in self._workload.staying_pods.values() if not pod.is_engine_up)
+        waiting = (pod for pod in waiting if not pod.is_machine_silent)
         return any(not pod.explain_obstacle() and self._age(pod.raw) > 10 for pod in waiting)
 
     @property
@@ -248,6 +251,7 @@ class Observation:
         return replace(
             self._state(node_id).report.add_to(node),
             running=True,
+            run=pod.run,
             stopping=pod.is_stopping,
             stopping_seconds=pod.stopping_seconds(self._objects.now),
             responds=self._status(node_id) not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING},
@@ -283,14 +287,18 @@ class Observation:
         namespace = self._objects.namespace or {}
         if meta(namespace).get("deletionTimestamp"):
             return _explain_terminating(namespace)
+        node_ids = sorted({*self._expected_nodes, *self._pods})
+        messages = [(node_id, self._explain_node(node_id, self._pods.get(node_id))) for node_id in node_ids]
         # A node whose process is not running comes first, because the others may be waiting for it.
-        node_ids = sorted({*self._expected_nodes, *self._pods}, key=lambda found: (found in self._objects.nodes, found))
-        messages = ((node_id, self._explain_node(node_id, self._pods.get(node_id))) for node_id in node_ids)
+        # An ordinary start or stop ends by itself, and must not hide a node that stays down.
+        messages.sort(key=lambda entry: (entry[0] in self._objects.nodes, entry[1] in _PASSING_MESSAGES))
         return choose_message(self._desired.size, messages)
 
     def _explain_node(self, node_id: int, pod: Pod | None) -> str:
         if pod is None:
-            return self._add_warning("The engine is not running.")
+            return explain_missing_pod(self._objects.warnings)
+        if lost := pod.explain_lost_machine(self._objects.now):
+            return lost
         if pod.is_engine_up or pod.is_stopping:
             waiting = "" if pod.is_ready else "The engine is waiting for its readiness probe."
             return self._status(node_id).message or waiting
@@ -298,21 +306,7 @@ class Observation:
         if pod.exit_status == DAMAGED_EXIT and cell_of(self._desired.size, node_id) not in damaged_cells:
             advice = with_note("An operator can replace it from the other nodes.", "Delete its claim and pod.")
             return with_view_warning(pod.release, node_id, f"Its data is damaged. {advice}")
-        return pod.explain_obstacle() or self._add_warning(STARTING_MESSAGE)
-
-    def _add_warning(self, message: str) -> str:
-        """Append the latest Kubernetes warning, if any, to a message."""
-        latest = max(
-            self._objects.warnings,
-            key=lambda event: str(event.get("lastTimestamp") or event.get("eventTime") or ""),
-            default=None,
-        )
-        if latest is None:
-            return message
-        warning = str(latest.get("message", ""))
-        if "exceeded quota" in warning:
-            return with_note("The region's quota does not allow the engine's pods.", format_message(warning))
-        return with_note(message, format_message(warning))
+        return pod.explain_obstacle() or explain_waiting_pod(self._objects.warnings, pod)
 
     def _endpoint(self) -> Endpoint | None:
         port = self._port()

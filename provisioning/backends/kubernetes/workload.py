@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from decimal import Decimal
 from uuid import UUID
 
@@ -36,6 +37,7 @@ from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.spec import DesiredCluster, DesiredData
 
+_UNIX_EPOCH = datetime.fromtimestamp(0, UTC)
 _MEBIBYTE = Decimal(2**20)
 _MILLICORE = Decimal("0.001")
 
@@ -45,13 +47,14 @@ class Workload:
     """The objects that observing or changing a cluster depends on. `pods` are by node id.
 
     Each cell has a StatefulSet, because only pods with their own template can be spread as a group. `stateful_set` is
-    the first cell's, and `further_sets` has the others by cell.
+    the first cell's, and `further_sets` has the others by cell. `read_at` is by the region's clock.
     """
 
     stateful_set: Object | None = None
     pods: Mapping[int, Pod] = field(default_factory=dict)
     claims: tuple[Object, ...] = ()
     further_sets: Mapping[int, Object] = field(default_factory=dict)
+    read_at: datetime = _UNIX_EPOCH
 
     def of_cell(self, cell: int) -> Workload:
         """Return one cell's objects."""
@@ -59,6 +62,7 @@ class Workload:
             self.stateful_set if cell == FIRST_CELL else self.further_sets.get(cell),
             {node_id: pod for node_id, pod in self.pods.items() if cell_in(pod.raw) == cell},
             tuple(claim for claim in self.claims if cell_in(claim) == cell),
+            read_at=self.read_at,
         )
 
     @property
@@ -105,6 +109,15 @@ class Workload:
     def live_pods(self) -> Mapping[int, Pod]:
         """The pods that are not in a terminal phase. A pod in a crash loop counts as live."""
         return {node_id: pod for node_id, pod in self.pods.items() if not pod.is_finished}
+
+    @property
+    def awaited_pods(self) -> Mapping[int, Pod]:
+        """The live pods that a full restart must wait for.
+
+        A stuck replica is not among them. It cannot serve without a majority, nor join nodes that run on other data.
+        """
+        pods = self.live_pods.items()
+        return {node_id: pod for node_id, pod in pods if pod.copies == 1 or not pod.is_stuck(self.read_at)}
 
     @property
     def staying_pods(self) -> Mapping[int, Pod]:
@@ -202,7 +215,7 @@ def read_workload(api: Api, cluster_id: UUID) -> Workload:
     pods = api.find(POD, namespace, selector=selector).items
     claims = api.find(CLAIM, namespace, selector=selector).items
     by_node = {node_id: Pod(pod) for pod in pods if (node_id := node_of(pod)) is not None}
-    workload = Workload(stateful_set, dict(sorted(by_node.items())), claims)
+    workload = Workload(stateful_set, dict(sorted(by_node.items())), claims, read_at=api.now)
     if workload.template.cells == 1 and all(cell_in(obj) == FIRST_CELL for obj in (*pods, *claims)):
         return workload
     listed = api.find(STATEFUL_SET, namespace).items

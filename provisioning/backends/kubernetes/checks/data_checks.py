@@ -24,7 +24,7 @@ def require_safe_start(desired: DesiredCluster, workload: Workload) -> None:
         DataMissing: most of them would get an empty volume, and their release would serve nevertheless.
     """
     copies = desired.size.replication_factor
-    pods = workload.live_pods.values()
+    pods = workload.awaited_pods.values()
     if any(pod.copies != copies or pod.is_single != (desired.size.nodes == 1) for pod in pods):
         raise Temporary("A single node cannot run beside others. The nodes start once the old ones have stopped.")
     if desired.size.nodes > 1 and not all(pod.has_data(desired.data) for pod in pods):
@@ -58,15 +58,16 @@ def is_rolling_stop(desired: DesiredCluster, workload: Workload, node_ids: froze
 
     The ids alone do not tell: a pod may have appeared since the planner chose to stop all that it saw.
     """
+    if desired.lifecycle is not Lifecycle.RUNNING or workload.is_stopped:
+        return False
     staying = workload.staying_pods
-    if desired.size.cells > 1 and staying and node_ids.isdisjoint(staying):
-        # Their pods are ending already. One on an unreachable machine never ends, and must not stop the other cells.
-        return desired.lifecycle is Lifecycle.RUNNING
-    return (
-        desired.lifecycle is Lifecycle.RUNNING
-        and not workload.is_stopped
-        and bool(workload.live_pods.keys() - node_ids)
-        and desired.size.replication_factor > 1
-        and len(staying.keys() & node_ids) <= desired.size.replication_factor // 2
-        and all(pod.has_data(desired.data) for pod in workload.live_pods.values())
-    )
+    if staying and node_ids.isdisjoint(staying):
+        # Their pods are ending already. One on an unreachable machine never ends, and must not stop the others.
+        return True
+    if not all(pod.has_data(desired.data) for pod in workload.awaited_pods.values()):
+        return False
+    if staying.keys() - node_ids and all(pod.digest == desired.digest for pod in staying.values()):
+        # Nothing changes, as in the restart of a hung node, so the replacements can run beside the others.
+        return True
+    is_minority = len(staying.keys() & node_ids) <= desired.size.replication_factor // 2
+    return desired.size.replication_factor > 1 and is_minority and bool(workload.live_pods.keys() - node_ids)

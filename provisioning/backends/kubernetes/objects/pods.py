@@ -21,7 +21,7 @@ from provisioning.backends.kubernetes.objects.names import (
     TIMELINE,
 )
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import DesiredData
+from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # A scheduler message that contains one of these is about the volume.
@@ -31,6 +31,8 @@ _START_REASONS = frozenset({"CreateContainerConfigError", "CreateContainerError"
 _CAUSES = {0: "its process was asked to stop", 137: "its process was killed", 143: "its process was asked to stop"}
 MAX_MESSAGE_LENGTH = 300
 STARTING_MESSAGE = "The engine is starting."
+# A kubelet kills a pod after the grace period, so one that lasts this long is out of its kubelet's reach.
+STUCK_SECONDS = 2 * STOP_GRACE_SECONDS
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,6 +137,20 @@ class Pod:
         grace = float(meta(self.raw).get("deletionGracePeriodSeconds") or 0)
         return max(0.0, (now - parse_time(str(until))).total_seconds() + grace)
 
+    def is_stuck(self, now: datetime) -> bool:
+        """Return whether the pod was deleted and does not end. It is in no Service, but its process may still run."""
+        return self.stopping_seconds(now) >= STUCK_SECONDS
+
+    @property
+    def is_machine_silent(self) -> bool:
+        """Whether its kubelet has stopped reporting, so that the rest of its status is out of date.
+
+        Kubernetes then withdraws the pod's readiness, but not that of its containers. A kubelet withdraws both.
+        """
+        ready = self._condition("Ready")
+        is_withdrawn = ready.get("status") == "False" and ready.get("reason") != "ReadinessGatesNotReady"
+        return is_withdrawn and self._condition("ContainersReady").get("status") == "True"
+
     @property
     def engine(self) -> Mapping[str, Any]:
         """The engine container's status, or {} if there is none yet."""
@@ -144,8 +160,13 @@ class Pod:
 
     @property
     def is_engine_up(self) -> bool:
-        """Whether the engine's process is running."""
-        return "running" in (self.engine.get("state") or {})
+        """Whether the engine's process is known to be running."""
+        return "running" in (self.engine.get("state") or {}) and not self.is_machine_silent
+
+    @property
+    def run(self) -> str:
+        """An id of the engine's running process, or ""."""
+        return f"{self.uid}/{self.restarts}" if self.is_engine_up else ""
 
     @property
     def machine(self) -> str:
@@ -181,7 +202,9 @@ class Pod:
     @property
     def exit_status(self) -> int:
         """The node's last exit status, or 0 if it is running again or the pod is terminating."""
-        return 0 if self.is_engine_up or self.is_stopping else int(self.last_termination.get("exitCode", 0))
+        if self.is_engine_up or self.is_stopping or self.is_machine_silent:
+            return 0
+        return int(self.last_termination.get("exitCode", 0))
 
     def explain_termination(self) -> str:
         """Return why the engine exited unexpectedly, or "" if it did not."""
@@ -197,6 +220,15 @@ class Pod:
             else _CAUSES.get(code) or explain_exit(code)
         )
         return f"The engine exited unexpectedly: {cause or f'it failed (exit code {code})'}."
+
+    def explain_lost_machine(self, now: datetime) -> str:
+        """Return what shows that the pod's machine is out of reach, or ""."""
+        advice = f"Check the machine {self.machine}, and follow the runbook: “A pod on a lost machine does not end”."
+        if self.is_machine_silent:
+            return with_note("The engine's machine is not responding. If this lasts, an operator must act.", advice)
+        if self.is_stuck(now):
+            return with_note("The engine's machine has not confirmed its stop. An operator must act.", advice)
+        return ""
 
     def explain_wait(self) -> str:
         """Return why the node's process is not running yet."""
