@@ -159,7 +159,7 @@ class KubernetesBackend:
         self._charts.render_placeholders(Workload().render_input(desired, desired.size.nodes))
 
     def reserve(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> str:
-        """See `ClusterBackend` and `reservation`. A node that does not serve waits only for a growth."""
+        """See `ClusterBackend`, `reservation` and `volumes`. A node that does not serve waits only for a growth."""
         self.check_move(desired)
         _ = self._authority  # a start fails if it cannot be read
         workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
@@ -179,7 +179,8 @@ class KubernetesBackend:
         # Last, because it cannot be undone.
         if (volumes := VolumeGrowth(self._api, desired, workload, rendered)).small_claims:
             volumes.expand(self._writer.acquire(desired, fencing_token))
-        return ""
+        waits_for = volumes.explain_wait()
+        return waits_for if grows or pod.raw else ""
 
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import cached_property
 
 from provisioning.backends.engine.cluster import (
     choose_loss,
@@ -27,6 +28,7 @@ from provisioning.backends.engine.node import (
 )
 from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.node_states import NodeState
+from provisioning.backends.kubernetes.objects.claims import Claim, volume_mib
 from provisioning.backends.kubernetes.objects.events import explain_missing_pod, explain_waiting_pod
 from provisioning.backends.kubernetes.objects.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.objects.names import RESERVED
@@ -129,7 +131,7 @@ class Observation:
             keeps_previous=self._keeps_previous,
             has_outdated_settings=any(map(self._has_outdated_settings, self._workload.awaited_pods.values())),
             has_reservation=RESERVED in annotations_in(self._objects.namespace),
-            waits_for=self._waits_for() or download.message or backup_detail,
+            waits_for=self._waits_for() or download.message or backup_detail or self._explain_expansion(),
             observe_requests=self._count_requests(),
             endpoint=self._endpoint(),
             restarts=self._workload.starts + sum(pod.restarts for pod in pods.values()),
@@ -245,7 +247,7 @@ class Observation:
         started = pod or self._template_of(node_id)
         has_desired_data = not started.raw or started.has_data(self._desired.data)
         node = ObservedNode(node_id, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
-        node = replace(node, is_single=started.is_single, cells=started.cells)
+        node = replace(node, is_single=started.is_single, cells=started.cells, lacks_disk=node_id in self._small_claims)
         if pod is None:
             return replace(node, running=node_id in self._coming_nodes)
         return replace(
@@ -259,6 +261,23 @@ class Observation:
             lacks_memory=self._status(node_id).lacks_memory,
             has_caught_up=pod.is_ready and self._state(node_id).report.has_caught_up,
         )
+
+    @cached_property
+    def _small_claims(self) -> dict[int, Claim]:
+        claims = {node_id: Claim(claim) for node_id, claim in self._workload.node_claims.items()}
+        needed_mib = volume_mib(self._desired.size)
+        return {
+            node_id: claim
+            for node_id, claim in claims.items()
+            if node_id in self._desired.node_ids and claim.is_smaller_than(needed_mib)
+        }
+
+    def _explain_expansion(self) -> str:
+        if not self._desired.is_resizing:
+            return ""
+        size = self._desired.size
+        claims = self._small_claims.items()
+        return choose_message(size, ((node_id, claim.explain_expansion(volume_mib(size))) for node_id, claim in claims))
 
     @property
     def _download(self) -> Transfer:

@@ -7,9 +7,11 @@ import time
 from collections.abc import Iterable
 
 from common.errors import Permanent, Temporary
+from provisioning.backends.engine.cluster import choose_message
 from provisioning.backends.kubernetes import apply
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
+from provisioning.backends.kubernetes.objects.claims import Claim, volume_mib
 from provisioning.backends.kubernetes.objects.drift import without_version
 from provisioning.backends.kubernetes.objects.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
 from provisioning.backends.kubernetes.objects.names import cell_in
@@ -33,18 +35,23 @@ class VolumeGrowth:
         self._workload = workload
         self._rendered = {obj["kind"]: obj for obj in rendered}
         self._mib = Workload(self._rendered[STATEFUL_SET.name]).template_mib
-        self.small_claims = [
-            claim
+        claims = {
+            node_id: Claim(claim)
             for node_id, claim in workload.node_claims.items()
-            if node_id in desired.node_ids and size_mib(claim) < self._mib and not meta(claim).get("deletionTimestamp")
-        ]
+            if node_id in desired.node_ids and not meta(claim).get("deletionTimestamp")
+        }
+        self.small_claims = [claim.raw for claim in claims.values() if self._needs_request(claim)]
+        # Only a resize depends on the volumes. A cluster whose volumes are too small already must still restart.
+        self._awaited: dict[int, Claim] = {}
+        if desired.is_resizing or workload.grows_to(desired):
+            needed_mib = volume_mib(desired.size)
+            self._awaited = {node_id: claim for node_id, claim in claims.items() if claim.is_smaller_than(needed_mib)}
 
     def expand(self, fenced: FencedNamespace) -> bool:
-        """Request the size for each claim, and return whether all have it. A driver may finish at the next mount.
+        """Request the size for each claim, and return whether that was accepted. A driver may finish at the next mount.
 
         Raises:
-            ResizeFailed: they cannot grow, and the size adds partitions or replicas, which cannot be undone. Any other
-                size runs on the volumes that there are.
+            ResizeFailed: they cannot grow, and a resize needs that.
         """
         try:
             for claim in self.small_claims:
@@ -52,17 +59,31 @@ class VolumeGrowth:
         except (Permanent, NoCapacity) as error:
             if f"quota: {name_in(self._rendered[QUOTA.name])}," in error.internal:
                 raise Temporary("Waiting for the quota of the larger volumes.", retry_after_seconds=2.0) from error
-            if self._workload.grows_to(self._desired):
-                raise ResizeFailed(
-                    with_note(
-                        f"The region cannot expand the volumes to {self._mib:,} MiB. An operator must allow that.",
-                        "Check their storage class, the quotas and Flowplane’s role.",
-                    ),
-                    internal=error.internal,
-                ) from error
+            if self._awaited:
+                advice = "Check allowVolumeExpansion in their storage class, the quotas and Flowplane’s role."
+                raise ResizeFailed(self._explain_failure(advice), internal=error.internal) from error
             logger.warning("volumes in %s were not expanded: %s", fenced.namespace, error.internal)
             return False
         return True
+
+    def explain_wait(self) -> str:
+        """Return which volume a resize waits for, or "" if at most a restart is missing. Call `expand` first.
+
+        A node that is down holds nothing up, because its volume may be out of the driver's reach too.
+
+        Raises:
+            ResizeFailed: the storage driver has given up.
+        """
+        messages = []
+        for node_id, claim in self._awaited.items():
+            if 0 < claim.infeasible_mib <= self._mib:
+                raise ResizeFailed(self._explain_failure(claim.advice))
+            is_down = not self._workload.is_stopped and node_id not in self._workload.running_pods
+            # The status of a claim whose request has just changed is about an earlier expansion.
+            has_grown = claim.awaits_mount and not self._needs_request(claim)
+            if not is_down and not has_grown:
+                messages.append((node_id, claim.explain_expansion(self._mib)))
+        return choose_message(self._desired.size, messages)
 
     def renew_template(self, fenced: FencedNamespace, finalized: Object) -> Object:
         """Return the StatefulSet to apply. Claim templates are immutable, so one with a small template is deleted.
@@ -85,6 +106,19 @@ class VolumeGrowth:
                 claims = [{**it, "spec": {**it["spec"], **self._request}} for it in spec["volumeClaimTemplates"]]
                 return {**without_version(finalized), "spec": {**spec, "volumeClaimTemplates": claims}}
         raise Temporary("Waiting to replace the StatefulSet for the larger volumes.", retry_after_seconds=1.0)
+
+    def _needs_request(self, claim: Claim) -> bool:
+        """Return whether it asks for too little, or for more than the driver could give to an earlier resize."""
+        requested_mib = size_mib(claim.raw)
+        is_excessive = claim.infeasible_mib > 0 and requested_mib > self._mib
+        return claim.is_smaller_than(self._mib) and (requested_mib < self._mib or is_excessive)
+
+    def _explain_failure(self, advice: str) -> str:
+        return with_note(
+            f"The region cannot expand the volumes to {self._mib:,} MiB. Ask an operator to make that possible, or "
+            "restore a backup into a new cluster of this size.",
+            advice,
+        )
 
     @property
     def _request(self) -> Object:

@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from decimal import Decimal
 from uuid import UUID
-
-from kubernetes.utils import parse_quantity
 
 from provisioning.backends.kubernetes.charts import RenderInput
 from provisioning.backends.kubernetes.client.api import Api
@@ -34,12 +30,11 @@ from provisioning.backends.kubernetes.objects.names import (
     stateful_set_of,
 )
 from provisioning.backends.kubernetes.objects.pods import Pod
+from provisioning.backends.kubernetes.objects.quantities import to_mib, to_millicores
 from provisioning.domain.cells import FIRST_CELL
 from provisioning.domain.spec import DesiredCluster, DesiredData
 
 _UNIX_EPOCH = datetime.fromtimestamp(0, UTC)
-_MEBIBYTE = Decimal(2**20)
-_MILLICORE = Decimal("0.001")
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,14 +185,15 @@ class Workload:
 
     def _in_use(self, desired: DesiredCluster) -> Mapping[str, int]:
         """Return the largest resources in use. A smaller size reaches one pod at a time, and never the volumes."""
+        # The claims and their template keep the size of a resize that went back.
+        volume_mib = max([self.template_mib, *map(size_mib, self.node_claims.values())])
         if desired.size.nodes == 1:
-            # A lost claim is made again from the template, which keeps the size of a resize that went back.
-            return {"volumeMiB": self.template_mib} if self.template_mib else {}
+            return {"volumeMiB": volume_mib} if volume_mib else {}
         requests = [requested_by(pod) for pod in self.live_pods.values()]
         return {
             "cpuMillis": max((cpu for cpu, _ in requests), default=0),
             "memoryMiB": max((memory for _, memory in requests), default=0),
-            "volumeMiB": max([self.template_mib, *map(size_mib, self.node_claims.values())]),
+            "volumeMiB": volume_mib,
         }
 
     @property
@@ -226,14 +222,9 @@ def read_workload(api: Api, cluster_id: UUID) -> Workload:
 
 def requested_by(pod: Pod) -> tuple[int, int]:
     """Return the millicores and MiB that a pod's engine requests."""
-    return _in_units(pod.requests.get("cpu", "0"), _MILLICORE), _in_units(pod.requests.get("memory", "0"), _MEBIBYTE)
+    return to_millicores(pod.requests.get("cpu", "0")), to_mib(pod.requests.get("memory", "0"))
 
 
 def size_mib(claim: Object) -> int:
     """Return the storage that a claim requests."""
-    return _in_units(claim["spec"]["resources"]["requests"]["storage"], _MEBIBYTE)
-
-
-def _in_units(quantity: str, unit: Decimal) -> int:
-    amount: Decimal = parse_quantity(quantity)  # type: ignore[no-untyped-call]
-    return math.ceil(amount / unit)
+    return to_mib(claim["spec"]["resources"]["requests"]["storage"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -141,6 +142,14 @@ class KubernetesHarness:
 
 def with_nodes(desired: DesiredCluster, nodes: int) -> DesiredCluster:
     return replace(desired, size=replace(desired.size, nodes=nodes))
+
+
+def with_storage_class(cluster: Kubernetes, settings: KubernetesSettings, *, may_expand: bool) -> KubernetesSettings:
+    """Return settings with a class whose volumes never grow. With `may_expand`, its claims accept larger requests."""
+    name = "never-expanding" if may_expand else "fixed"
+    changes = {"metadata": {"name": name}, "allowVolumeExpansion": may_expand}
+    cluster.apply(json.dumps(cluster.get("storageclass/standard") | changes))
+    return replace(settings, values={**settings.values, "storage": {"className": name}})
 
 
 def limited_account(cluster: Kubernetes, folder: Path) -> Path:

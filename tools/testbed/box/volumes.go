@@ -3,14 +3,18 @@ package main
 import (
 	"context"
 	"flag"
+	"log"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/sig-storage-lib-external-provisioner/v13/controller"
 )
@@ -18,6 +22,8 @@ import (
 const (
 	provisionerName = "testbed.flowplane.dev/folder"
 	folderKey       = "testbed.flowplane.dev/folder"
+	// Claims of other classes never get the capacity that they ask for, unless a test writes their status.
+	expandingClass = "standard"
 )
 
 // folderVolumes creates a folder for each claim. It needs no helper pods, because it shares a file system with the only
@@ -59,6 +65,28 @@ func (v folderVolumes) Delete(_ context.Context, volume *core.PersistentVolume) 
 	return os.RemoveAll(folder)
 }
 
+// expandClaims gives each bound claim the capacity that it requests. A folder has no size, so only the status changes.
+func expandClaims(ctx context.Context, client kubernetes.Interface) error {
+	expand := func(_, changed any) {
+		claim := changed.(*core.PersistentVolumeClaim).DeepCopy()
+		class, requests := claim.Spec.StorageClassName, claim.Spec.Resources.Requests
+		if class == nil || *class != expandingClass || claim.Status.Phase != core.ClaimBound ||
+			claim.Status.Capacity.Storage().Cmp(*requests.Storage()) >= 0 {
+			return
+		}
+		claim.Status.Capacity = requests
+		claims := client.CoreV1().PersistentVolumeClaims(claim.Namespace)
+		if _, err := claims.UpdateStatus(ctx, claim, meta.UpdateOptions{}); err != nil {
+			log.Printf("the expansion is tried again at the next resync: %v", err)
+		}
+	}
+	factory := informers.NewSharedInformerFactory(client, 10*time.Second)
+	informer := factory.Core().V1().PersistentVolumeClaims().Informer()
+	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{UpdateFunc: expand})
+	factory.Start(ctx.Done())
+	return err
+}
+
 func runFolderVolumes(arguments []string) error {
 	flags := flag.NewFlagSet("folder-volumes", flag.ExitOnError)
 	kubeconfig := flags.String("kubeconfig", "", "path of the kubeconfig file")
@@ -77,6 +105,9 @@ func runFolderVolumes(arguments []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	if err := expandClaims(ctx, client); err != nil {
+		return err
+	}
 	controller.NewProvisionController(ctx, client, provisionerName, folderVolumes{*root},
 		controller.LeaderElection(false), controller.Threadiness(8)).Run(ctx)
 	return nil

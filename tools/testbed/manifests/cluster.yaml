@@ -12,4 +12,4 @@ metadata:
 provisioner: testbed.flowplane.dev/folder
 reclaimPolicy: Delete
 volumeBindingMode: WaitForFirstConsumer
-allowVolumeExpansion: false
+allowVolumeExpansion: true

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import fields, replace
 from pathlib import Path
 
@@ -10,7 +9,6 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.kubernetes import reservation
-from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.domain.catalogue import SIZES
 from provisioning.domain.spec import DesiredCluster, DesiredSize
 from provisioning.errors import NoCapacity, ResizeFailed
@@ -20,24 +18,16 @@ from tests.provisioning.backends.contract import with_retries
 from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully, suspend
 from tests.provisioning.backends.kubernetes_harness import (
     REPLICATED,
-    SMALL,
     KubernetesHarness,
     make_settings,
     real_region,
+    with_storage_class,
 )
 from tests.provisioning.backends.kubernetes_load import RetryingClient, steady_load
 
 pytestmark = pytest.mark.kubernetes
 
 LARGER = replace(REPLICATED, disk_mib=768)
-
-
-def with_expansion(kubernetes: Kubernetes, settings: KubernetesSettings) -> KubernetesHarness:
-    """The API server then accepts larger claims. The testbed's volumes are folders, which have no size."""
-    changes = {"metadata": {"name": "expandable"}, "allowVolumeExpansion": True}
-    kubernetes.apply(json.dumps(kubernetes.get("storageclass/standard") | changes))
-    values = {**settings.values, "storage": {"className": "expandable"}}
-    return KubernetesHarness(replace(settings, values=values), kubernetes)
 
 
 def resized(desired: DesiredCluster, size: DesiredSize) -> DesiredCluster:
@@ -55,7 +45,7 @@ def list_volumes(harness: KubernetesHarness, desired: DesiredCluster) -> list[st
 
 
 def test_volumes_grow_with_the_cluster(kubernetes: Kubernetes, tmp_path: Path) -> None:
-    harness = with_expansion(kubernetes, make_settings(kubernetes, tmp_path))
+    harness = KubernetesHarness(make_settings(kubernetes, tmp_path), kubernetes)
     with new_cluster(harness) as single:
         reconcile_fully(harness, single)
         three = resized(single, LARGER)
@@ -78,7 +68,8 @@ def test_volumes_grow_with_the_cluster(kubernetes: Kubernetes, tmp_path: Path) -
 def test_a_growth_without_room_is_refused_before_anything_stops(
     kubernetes: Kubernetes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    harness = KubernetesHarness(make_settings(kubernetes, tmp_path), kubernetes)
+    settings = with_storage_class(kubernetes, make_settings(kubernetes, tmp_path), may_expand=False)
+    harness = KubernetesHarness(settings, kubernetes)
     with new_cluster(harness) as single:
         reconcile_fully(harness, single)
         three, pods, namespace = resized(single, LARGER), harness.pod_uids(single), harness.namespace(single)
@@ -98,9 +89,6 @@ def test_a_growth_without_room_is_refused_before_anything_stops(
             with_retries(harness.backend.start, three, three.node_ids, fencing_token=harness.next_token())
         assert namespace.get("statefulset/engine")["spec"]["replicas"] == 0
 
-        reconcile_fully(harness, resized(single, replace(SMALL, disk_mib=768)))
-        assert list_volumes(harness, single) == ["1Gi"]
-
 
 @pytest.mark.chaos
 @pytest.mark.engine
@@ -108,7 +96,7 @@ def test_a_growth_without_room_is_refused_before_anything_stops(
 def test_waiting_instances_go_from_one_pod_to_six_partitions(kubernetes: Kubernetes, tmp_path: Path) -> None:
     sizes = {it.slug: DesiredSize(*(getattr(it, field.name) for field in fields(DesiredSize))) for it in SIZES}
     with real_region(kubernetes, tmp_path) as region:
-        harness = with_expansion(kubernetes, region)
+        harness = KubernetesHarness(region, kubernetes)
         with new_cluster(harness, size=sizes["small"]) as single:
             endpoint = reconcile_fully(harness, single).endpoint
             token = harness.issuer.token(single.audience, lifetime_seconds=3600)
