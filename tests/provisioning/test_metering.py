@@ -21,10 +21,12 @@ from common.errors import Permanent, Temporary
 from provisioning import services
 from provisioning.backends.engine.stores.store import NoBackupStore
 from provisioning.domain.spec import ObservedUsage
+from provisioning.errors import ResizeFailed
 from provisioning.former.requests import start_on_new_engine
 from provisioning.models import Cluster, Operation, Orphan, Release, Size
 from provisioning.reconciler import metering, periodic
 from provisioning.services import orphans, store_usage
+from provisioning.services.validating import resizes
 from tenants.db_time import database_now
 from tests.billing.histories import measure
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -121,6 +123,41 @@ def test_a_whole_life(alice, region, cluster, settings):
     }
     assert (billed(cluster), InstanceGap.objects.count()) == (26, 0)
     assert Resource.objects.values_list("name", "kind", "region").get() == ("invoices", "cluster", "pretend")
+
+
+def small_for(hours):
+    return {("running_time", "small", 1): hours, ("storage", "", 1024): hours}
+
+
+def test_a_resize_that_fails_is_never_billed(alice, region, cluster):
+    region.faults["reserve"] = [ResizeFailed("The volume cannot grow.")]
+    services.resize_cluster(actor=alice.actor, cluster_id=cluster.pk, size="single-large")
+    pass_hours(2)
+    reconcile_until_idle(cluster)
+    pass_hours(3)
+
+    assert hours_of(cluster) == small_for(5)
+
+
+def test_a_conversion_is_not_billed_on_its_way_back(alice, cluster):
+    services.resize_cluster(actor=alice.actor, cluster_id=cluster.pk, size="resilient")
+    resizes.begin_growth(reloaded(cluster))
+    pass_hours(2)
+    Cluster.objects.filter(pk=cluster.pk).update(**resizes.previous_size_fields(reloaded(cluster)))
+    pass_hours(3)
+
+    assert hours_of(cluster) == small_for(5)
+
+
+def test_a_suspended_cluster_is_billed_for_its_new_disk_once_it_has_resumed(alice, cluster):
+    change(services.suspend_cluster, alice, cluster)
+    change(services.resize_cluster, alice, cluster, size="small-plus")
+    pass_hours(2)
+    change(services.resume_cluster, alice, cluster)
+    pass_hours(3)
+
+    assert hours_of(cluster)["storage", "", 1024] == 2
+    assert hours_of(cluster)["storage", "", 2048] == 3
 
 
 def test_nothing_is_metered_before_the_first_health_or_by_a_preview(alice, region, cluster):
