@@ -227,3 +227,11 @@ class ClusterBackend(Protocol):
         seconds since the whole region last responded. It gets infinity when hints are unreliable, because the region
         was never reached or has become unreachable.
         """
+
+
+@runtime_checkable
+class HasWarnings(Protocol):
+    """A backend whose `changes` miss a shortage, because it is too costly to ask every node."""
+
+    def list_warned(self) -> set[UUID]:
+        """Return the clusters in which a node may be short of memory or disk. The ids are hints."""

@@ -1,6 +1,7 @@
 """Reads the nodes' figures in rotation, and their logs when an operator asks.
 
-The clock process does both, so the web process needs no access to a region.
+The clock process does both, so the web process needs no access to a region. A cluster that may be short of memory or
+disk does not wait for its turn, and is reconciled if its figures contradict its conditions.
 """
 
 from __future__ import annotations
@@ -13,18 +14,18 @@ from math import ceil
 from time import monotonic
 from typing import Any
 
-from django.db.models import F, Q, Sum
+from django.db.models import F, Q, QuerySet, Sum
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
 from provisioning import conditions, executor, workqueue
-from provisioning.backends.base import ClusterBackend
+from provisioning.backends.base import ClusterBackend, HasWarnings
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import ConditionType, is_true
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, ClusterReading
+from provisioning.models import Cluster, ClusterReading, Region
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -35,6 +36,7 @@ INTERVAL = timedelta(minutes=1)
 # A pass runs every 20 s, and takes one request for each node. A large region gets more, for a rotation in 20 minutes.
 NODES_PER_PASS = 12
 PASSES_PER_ROTATION = 60
+PASSES_PER_INTERVAL = 3
 PASS_SECONDS = 15
 LOGS_KEPT = timedelta(hours=1)
 _BYTES_PER_MIB = 2**20
@@ -75,8 +77,29 @@ def read_due() -> None:
     regions = list(running.values_list("region").annotate(total=Sum("size__nodes")).order_by("total"))
     end = monotonic() + PASS_SECONDS
     for done, (region_id, total) in enumerate(regions):
-        nodes, now = max(NODES_PER_PASS, ceil(total / PASSES_PER_ROTATION)), monotonic()
-        _read_some(list(due.filter(region=region_id)[:nodes]), nodes, now + (end - now) / (len(regions) - done))
+        now = monotonic()
+        seconds = (end - now) / (len(regions) - done)
+        rows = due.filter(region=region_id)
+        # In a smaller region, every cluster's turn comes as soon as it is due.
+        if total > NODES_PER_PASS * PASSES_PER_INTERVAL:
+            _read_some(_list_urgent(rows, Region.objects.get(pk=region_id)), total, now + seconds / 2)
+        nodes = max(NODES_PER_PASS, ceil(total / PASSES_PER_ROTATION))
+        _read_some(list(rows[:nodes]), nodes, now + seconds)
+
+
+def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
+    """Return those of a region's clusters in which a shortage may have begun or ended."""
+    is_urgent = Q()
+    for status in NodeStatus:
+        if status.is_shortage:
+            is_urgent |= Q(reading__nodes__contains=[{"status": status}])
+    try:
+        backend = executor.backend_of(region.slug, region.backend)
+        if isinstance(backend, HasWarnings):
+            is_urgent |= Q(pk__in=backend.list_warned())
+    except (Temporary, Permanent) as error:
+        logger.warning("listing the warnings of region %s failed: %s", region.slug, error.message)
+    return list(rows.filter(is_urgent))
 
 
 def _read_some(rows: list[Cluster], left: int, deadline: float) -> None:
@@ -110,9 +133,20 @@ def _read_figures(row: Cluster) -> None:
         _backend_of(row).read_figures(row.pk, node_id, cell_of(row.size, node_id)) for node_id in range(row.size.nodes)
     ]
     _record(row, found)
-    # A reconciliation collects them, and the next one may be hours away.
-    if any(node.unaudited_changes for node in found) or _has_reachability_changed(row, found):
+    # A reconciliation collects the changes and corrects the conditions, and the next one may be hours away.
+    has_changes = any(node.unaudited_changes for node in found)
+    if has_changes or _has_health_changed(row, found) or _has_reachability_changed(row, found):
         workqueue.enqueue(row.pk)
+
+
+def _has_health_changed(row: Cluster, found: list[NodeFigures]) -> bool:
+    """Return whether the conditions may be wrong about a fault, such as a shortage, or about its end."""
+    stored = conditions.from_json(row.conditions)
+    if is_true(stored, ConditionType.AVAILABLE):
+        # One node's fault may have spread to the others since the last reconciliation.
+        return any(node.status.is_fault for node in found)
+    serving_cells = {cell_of(row.size, node_id) for node_id, it in enumerate(found) if it.status is NodeStatus.SERVING}
+    return conditions.is_answering(stored) and len(serving_cells) == row.size.cells
 
 
 def _has_reachability_changed(row: Cluster, found: list[NodeFigures]) -> bool:

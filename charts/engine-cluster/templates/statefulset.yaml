@@ -100,7 +100,8 @@ spec:
           {{- end }}
           readinessProbe:
             httpGet:
-              path: /readyz
+              {{- /* From release 1.9.0 on, a node that is short of memory or disk causes a ProbeWarning event. */}}
+              path: /readyz{{ if not (regexMatch "^v?1\\.[0-8]\\.[0-9]" .Values.release.version) }}?warn=true{{ end }}
               port: management
               scheme: HTTP
             periodSeconds: 2

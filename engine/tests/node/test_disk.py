@@ -49,6 +49,16 @@ def test_a_nearly_full_disk_rejects_new_work_but_lets_running_work_complete(node
     assert {node.create()} == node.waiting_instances()
 
 
+def test_a_nearly_full_disk_is_a_warning_for_a_probe_that_asks_for_warnings(node, disk):
+    assert node.request("/readyz?warn=true")[0] == 200
+
+    disk.fill(free_megabytes=20)
+    wait_for(node, "serving", "disk_low")
+
+    assert node.request("/readyz?warn=true")[0] == 300
+    assert node.request("/readyz")[0] == 200
+
+
 def test_on_a_full_disk_the_node_waits_and_resumes_automatically(node, disk):
     keys = {node.create()}
     disk.fill(free_megabytes=0)

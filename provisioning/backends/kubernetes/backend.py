@@ -37,8 +37,10 @@ from provisioning.backends.kubernetes.client.watch import ALWAYS_WATCHED, Kubern
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.node_states import query_nodes
+from provisioning.backends.kubernetes.objects.events import ENGINE_WARNINGS, find_warned_clusters
 from provisioning.backends.kubernetes.objects.kinds import (
     CLAIM,
+    EVENT,
     NAMESPACE,
     POD,
     STATEFUL_SET,
@@ -130,6 +132,10 @@ class KubernetesBackend:
     def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         """See `ClusterBackend`. Takes one request."""
         return read_figures(self.reach_node(cluster_id, node_id, cell))
+
+    def list_warned(self) -> set[UUID]:
+        """See `HasWarnings`. Takes one request for the whole region, and another for each 500 warnings."""
+        return find_warned_clusters(self._api.find(EVENT, fields=ENGINE_WARNINGS).items, self._api.now)
 
     def read_log(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> Sequence[str]:
         """See `ClusterBackend`. Takes two requests. A log goes with its pod."""

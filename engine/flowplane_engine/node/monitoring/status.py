@@ -62,11 +62,13 @@ class NodeStatus:
     async def _get_alive(self, _: Query) -> HttpResponse:
         return json_response({"alive": True})
 
-    async def _get_ready(self, _: Query) -> HttpResponse:
-        is_ready = self._node.state == "serving"
-        if is_ready:
-            return json_response({"ready": True})
-        return json_response({"ready": False}, HTTPStatus.SERVICE_UNAVAILABLE)
+    async def _get_ready(self, query: Query) -> HttpResponse:
+        if self._node.state != "serving":
+            return json_response({"ready": False}, HTTPStatus.SERVICE_UNAVAILABLE)
+        if query.get("warn") == "true" and (shortage := self._node.capacity.shortage):
+            # A kubelet counts this status as a success, and records a warning event that the control plane reads.
+            return json_response({"ready": True, "reason": shortage}, HTTPStatus.MULTIPLE_CHOICES)
+        return json_response({"ready": True})
 
     async def _get_status(self, _: Query) -> HttpResponse:
         failures = sum(replica.partition.counts.failures for replica in self._node.replicas.values())

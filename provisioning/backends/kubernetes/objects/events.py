@@ -2,17 +2,43 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from datetime import datetime, timedelta
+from uuid import UUID
 
-from provisioning.backends.kubernetes.objects.kinds import POD, Object
-from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message
+from provisioning.backends.kubernetes.objects.kinds import POD, Object, meta
+from provisioning.backends.kubernetes.objects.names import ENGINE, cluster_of_namespace
+from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.domain.operator_notes import with_note
 
+ENGINE_WARNINGS = f"type=Warning,involvedObject.fieldPath=spec.containers{{{ENGINE}}}"
+# A kubelet records 25 events about a pod, and after that one in five minutes. Not all of the 25 are about the engine.
+_RECENT = timedelta(minutes=7)
+_MANY_WARNINGS = 10
 _CAUSES = {
     "FailedAttachVolume": "The region cannot attach the engine's volume. If this lasts, an operator must act.",
     "FailedMount": "The region cannot mount a volume of the engine. If this lasts, an operator must act.",
     "FailedCreatePodSandBox": "The region cannot set up the engine's pod. If this lasts, an operator must act.",
 }
+
+
+def find_warned_clusters(warnings: Sequence[Object], now: datetime) -> set[UUID]:
+    """Return the clusters in which a readiness probe has recently warned of a shortage.
+
+    A pod with many other warnings counts too, because its kubelet may be holding that one back.
+    """
+    counts: Counter[str] = Counter()
+    for event in warnings:
+        counts[_subject_of(event).get("uid", "")] += int(event.get("count") or 1)
+    warned = set()
+    for event in warnings:
+        cluster_id = cluster_of_namespace(str(meta(event).get("namespace")))
+        if cluster_id is None or not _time_of(event) or now - parse_time(_time_of(event)) > _RECENT:
+            continue
+        if event.get("reason") == "ProbeWarning" or counts[_subject_of(event).get("uid", "")] >= _MANY_WARNINGS:
+            warned.add(cluster_id)
+    return warned
 
 
 def explain_missing_pod(warnings: Iterable[Object]) -> str:

@@ -373,7 +373,7 @@ spec:
           protocol: TCP
         readinessProbe:
           httpGet:
-            path: /readyz
+            path: /readyz?warn=true
             port: management
             scheme: HTTP
           periodSeconds: 2
