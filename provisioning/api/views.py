@@ -172,7 +172,8 @@ class RestoreView(ClusterActionView):
 @describe_action(
     "revoke_access",
     "Revoke all tokens issued so far",
-    "The engine restarts. Clients regain access when they request a new token. All sender keys are revoked too. "
+    "Only an engine before 1.9.0 restarts. "
+    "Clients regain access when they request a new token. All sender keys are revoked too. "
     "From engine release 1.8.0 on, so are all links to documents.",
 )
 class RevokeAccessView(ClusterActionView):

@@ -222,7 +222,8 @@ class DesiredCluster:
         gateway = "" if self.gateway is Gateway.EMBEDDED else f", {self.gateway.value!r}"
         archive = ", 'archive'" if self.archives_log else ""
         cpu = "" if size.cpu_millis == DEFAULT_CPU_MILLIS else f", cpu={size.cpu_millis}"
-        text = f"({self.release.version!r}, {layout}, {self.audience!r}, {self.host_name!r}{gateway}{archive}{cpu})"
+        audience = "" if supports(self.release.version, Feature.LIVE_REVOCATION) else self.audience
+        text = f"({self.release.version!r}, {layout}, {audience!r}, {self.host_name!r}{gateway}{archive}{cpu})"
         if self.requested_restarts:
             text += f" restart {self.requested_restarts}"
         if self.placement.number:

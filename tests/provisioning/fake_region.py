@@ -5,6 +5,7 @@ It behaves as the contract suite requires of every backend, without running an e
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -21,6 +22,7 @@ from provisioning.backends.engine.stores.store_access import StoreAccess
 from provisioning.domain.cells import FIRST_CELL, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.former import FormerEngine
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
@@ -60,6 +62,27 @@ class FakeNode:
     figures: NodeFigures = field(default_factory=lambda: NodeFigures(NodeStatus.SERVING))
     # (release, timeline) of the rollback data.
     previous: tuple[str, int] | None = None
+    revoked_through: int = 0
+    revoked_below_version: int = 0
+
+    def describe_revocations(self) -> dict[str, Any]:
+        """Return their part of its status, or nothing if it does not respond."""
+        if not self.running or self.is_hung or not supports(self.release, Feature.SCOPES):
+            return {}
+        status = {"revoked_through": self.revoked_through}
+        if supports(self.release, Feature.LIVE_REVOCATION):
+            status["revoked_below_version"] = self.revoked_below_version
+        return status
+
+    def request(self, _method: str, path: str, **_: Any) -> Any:
+        """Answer the management requests about revocations, and report no changes."""
+        if not self.describe_revocations():
+            return None
+        if through := re.search("through=([0-9]+)", path):
+            self.revoked_through = int(through[1])
+        if version := re.search("version-([0-9]+)", path):
+            self.revoked_below_version = max(self.revoked_below_version, int(version[1]))
+        return SimpleNamespace(status=200, content={**self.describe_revocations(), "items": []})
 
 
 @dataclass
@@ -261,6 +284,7 @@ class FakeRegion:
             responds=node.running and not node.stopping and not node.is_hung,
             healthy=node.running and node.healthy and not node.is_hung,
             has_desired_data=node.timeline == desired.data.timeline,
+            **node.describe_revocations(),
         )
 
     @staticmethod
@@ -280,7 +304,9 @@ class FakeRegion:
         return cluster.usage.get(node.timeline, ObservedUsage(node.timeline, {}, {})) if node.healthy else None
 
     def reach_node(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> Any:
-        return SimpleNamespace(request=lambda *_, **__: None)
+        if self.management_failure:
+            return FakeNode()
+        return self.clusters.get(cluster_id, FakeCluster()).nodes.get(node_id, FakeNode())
 
     def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         self._raise("read_figures", self.faults)

@@ -57,7 +57,7 @@ def test_a_planned_pause_becomes_an_outage_even_if_another_operation_follows(ali
     assert report_of(cluster) == ("updating", [])
 
     let_pass(minutes=1)
-    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
 
     assert report_of(cluster) == ("unhealthy", ["unhealthy"])
     reconcile_now(cluster)

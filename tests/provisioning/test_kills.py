@@ -29,6 +29,7 @@ from provisioning.former.requests import delete_former_data, start_on_new_engine
 from provisioning.models import Backup, Cluster, Operation, Orphan, Region
 from provisioning.planner import Wait
 from provisioning.services import ReconcileResult
+from provisioning.services.cluster.clusters import restart_cluster
 from tenants.models import AuditEvent
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_person
@@ -128,14 +129,14 @@ def request_change_with_drift(harness: Harness) -> Operation:
     cluster = harness.healthy()
     with harness.region.opened() as region:
         region.clusters[cluster.pk].drift = "Service gateway is missing"
-    return harness.request_change(services.revoke_access, cluster)
+    return harness.request_change(restart_cluster, cluster)
 
 
 def request_change_after_a_failed_move(harness: Harness) -> Operation:
     cluster = harness.healthy()
     with harness.region.opened() as region:
         region.clusters[cluster.pk].frozen_for = cluster.spec_generation
-    return harness.request_change(services.revoke_access, cluster)
+    return harness.request_change(restart_cluster, cluster)
 
 
 def continue_after_loss(harness: Harness) -> Operation:
@@ -168,7 +169,8 @@ SCENARIOS = [
     Scenario("suspend", from_healthy(services.suspend_cluster)),
     Scenario("resume", request_resume),
     Scenario("revoke access", from_healthy(services.revoke_access)),
-    Scenario("revoke access node by node", from_healthy(services.revoke_access, "resilient")),
+    Scenario("restart", from_healthy(restart_cluster)),
+    Scenario("restart node by node", from_healthy(restart_cluster, "resilient")),
     Scenario("add a node", from_healthy(services.resize_cluster, "resilient", size="resilient-4")),
     Scenario("remove a node", request_scale_down),
     Scenario("more memory", from_healthy(services.resize_cluster, size="small-plus")),

@@ -6,6 +6,7 @@ import pytest
 
 from provisioning import services
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
@@ -26,7 +27,7 @@ FAULTS = {
 }
 CHANGES = {
     "none": None,
-    "revoke access": (services.revoke_access, {}),
+    "restart": (restart_cluster, {}),
     "fewer nodes": (services.resize_cluster, {"size": "resilient"}),
     "upgrade": (services.upgrade_cluster, {"release": LATER_RELEASE, "without_backup": True}),
 }

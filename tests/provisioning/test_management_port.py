@@ -17,12 +17,18 @@ from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.reconciler import engine_access
 from tenants.models import Audience
 from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_region import FakeNode
 from tests.provisioning.helpers import create_healthy, latest_operation, reconcile_now, reconcile_until_idle, reloaded
 
 
 @pytest.fixture
 def cluster(alice, region):
     return create_healthy(alice, cluster_request())
+
+
+@pytest.fixture
+def silent_nodes(region, monkeypatch):
+    monkeypatch.setattr(region, "reach_node", lambda *_: FakeNode())
 
 
 def report_of(cluster):
@@ -35,7 +41,6 @@ def report_of(cluster):
 
 
 def revoke(cluster):
-    """The nodes of the in-memory region never answer the delivery."""
     Audience.objects.filter(pk=cluster.audience_id).update(revocation_number=1, delivery_due_at=Now())
     engine_access.deliver_due()
 
@@ -64,7 +69,7 @@ def test_an_unreachable_port_is_noticed_and_shown(alice, region, cluster, client
     assert "managementFrom" not in page
 
 
-def test_a_revocation_is_reported_and_sent_until_it_arrives(cluster, monkeypatch):
+def test_a_revocation_is_reported_and_sent_until_it_arrives(cluster, silent_nodes, monkeypatch):
     revoke(cluster)
     assert report_of(cluster) == set()
     for minutes in (1, 120, 1):
@@ -76,7 +81,7 @@ def test_a_revocation_is_reported_and_sent_until_it_arrives(cluster, monkeypatch
     assert report_of(cluster) == set()
 
 
-def test_a_revocation_during_a_suspension_is_due_after_it(alice, cluster):
+def test_a_revocation_during_a_suspension_is_due_after_it(alice, cluster, silent_nodes):
     services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_until_idle(cluster)
     revoke(cluster)

@@ -83,8 +83,8 @@ CHANGES = {
         Change.UNDO_DELETION, services.undo_deletion,
     ),
     "revoke-access": ChangePage(
-        "Revoke access now", "Revoke access and restart",
-        "The engine restarts and rejects all access tokens issued so far. Clients with an active credential request "
+        "Revoke access now", "Revoke access",
+        "The engine rejects all access tokens issued so far. Clients with an active credential request "
         "a new token and reconnect. To block a client, disable or delete its credential first.",
         Change.REVOKE_ACCESS, services.revoke_access, is_danger=True,
     ),

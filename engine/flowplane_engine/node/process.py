@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from flowplane_engine.node.audit.access_routes import AccessRoutes
 from flowplane_engine.node.audit.access_sharing import AccessSharing
 from flowplane_engine.node.audit.change_journal import ChangeJournal
+from flowplane_engine.node.audit.lease_guard import guard_server
 from flowplane_engine.node.backup.archiving import Archiver
 from flowplane_engine.node.backup.cell_archive import CellArchive
 from flowplane_engine.node.backup.erasures import ErasureCopy
@@ -17,6 +18,7 @@ from flowplane_engine.node.backup.routes import BackupRoutes
 from flowplane_engine.node.backup.view_data import ViewData
 from flowplane_engine.node.backup.writer import BackupWriter
 from flowplane_engine.node.gateway import methods, node_handlers
+from flowplane_engine.node.gateway.access.audiences import Audiences
 from flowplane_engine.node.gateway.access.basic import BasicAccess
 from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens
 from flowplane_engine.node.gateway.access.revocations import Revocations
@@ -113,6 +115,7 @@ def connect_parts(
     entries = EntryStore(node, Cipher(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
     revocations = Revocations(folder.path)
+    audiences = Audiences((settings.audience, *settings.earlier_audiences), revocations)
     journal = ChangeJournal(folder.path)
     verifier = _make_verifier(settings, revocations)
     handlers = StartThrottle(node).wrap(node_handlers(node))
@@ -128,7 +131,7 @@ def connect_parts(
         versions,
         Services(resources, serve_manual_steps(handlers, commands), entries, events, erasures),
     )
-    view = ViewHost(node, keeper, events, has_view=settings.has_view, token_version=max(settings.token_versions))
+    view = ViewHost(node, keeper, events, has_view=settings.has_view, audiences=audiences)
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     archive = CellArchive(node, versions, settings, view_data, erasures)
     writer = BackupWriter(archive)
@@ -146,7 +149,7 @@ def connect_parts(
         authorize,
         ask_view,
         is_test=settings.is_test,
-        audiences=(settings.audience, *settings.earlier_audiences),
+        list_audiences=audiences.list_accepted,
     )
     camunda7 = Camunda7Routes(node, handlers, ask_view, view.presence, verifier, journal, otherwise=rest.route)
     http = ViewRoutes(
@@ -170,6 +173,8 @@ def connect_parts(
     server = server_class(calls, service)
     access = AccessRoutes(revocations, verifier, basic, server, journal)
     sharing = AccessSharing(node, revocations, tokens, journal, access)
+    if verifier and sharing.has_peers:
+        guard_server(server, sharing.lease, verifier)
     fence = Fence(node, settings)
     archive.on_replaced = fence.ask_now
     freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)

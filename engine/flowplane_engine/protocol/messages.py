@@ -282,6 +282,8 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     cell: int = 0
     # The time of the view that asks for this cell's part of an answer, or 0 if the whole answer is wanted.
     merged_at: int = 0
+    # The sender keys of earlier token versions are revoked.
+    revoked_below_version: int = 0
     # A request with a `rest_route` does not wait until the history has all acknowledged commands.
     may_lag: bool = False
 

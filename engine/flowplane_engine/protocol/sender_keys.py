@@ -11,7 +11,9 @@ KEY_PREFIX: Final = "fpe_"
 
 
 class ReadSenderKeys(msgspec.Struct, tag="ReadSenderKeys"):
-    """Asks for the `KeyDigests`."""
+    """Asks for the `KeyDigests`, without the keys of revoked token versions."""
+
+    revoked_below_version: int = 0
 
 
 class KeyDigests(msgspec.Struct, frozen=True):

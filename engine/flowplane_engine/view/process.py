@@ -222,7 +222,9 @@ class ViewProcess:
                 return messages.encode(await self._started.result().connectors.inbound.respond(request))
             case ReadSenderKeys():
                 await self._is_active.wait()
-                return messages.encode(self._started.result().sender_keys.list_digests())
+                keys = self._started.result().sender_keys
+                keys.revoke_below(request.revoked_below_version)
+                return messages.encode(keys.list_digests())
             case Appended():
                 return messages.encode(await count_events(await self._started, request))
         assert isinstance(request, ClientRequest)
@@ -258,6 +260,7 @@ class ViewProcess:
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
         await self._is_active.wait()
         view = await self._started
+        view.sender_keys.revoke_below(request.revoked_below_version)
         # A test must never read an old state, whatever its clock says.
         if request.needs_latest or self._settings.is_test:
             seconds = 0 if view.follower.state is ViewState.NO_SPACE else request.deadline - time.monotonic()

@@ -218,7 +218,7 @@ def test_a_restart_keeps_data_and_address_and_a_new_audience_invalidates_tokens(
     with follow(harness.another_backend()) as changes:
         await_change(changes, cluster.cluster_id, lambda: True)
 
-    changed = replace(cluster, audience=f"{cluster.cluster_id}/2")
+    changed = replace(cluster, audience=f"{cluster.cluster_id}/2", requested_restarts=1)
     after = reconcile_fully(harness, changed)
 
     assert (after.endpoint, after.restarts, after.node(0).digest) == (before.endpoint, 2, changed.digest)

@@ -92,7 +92,7 @@ def test_a_lost_majority_continues_only_after_a_decision(
     lost = lose_majority(harness, cluster)
 
     assert lost.waits_for.startswith("The data is missing on nodes 0 and 1")
-    for changed in (cluster, replace(cluster, audience="new"), replace(cluster, release=BROKEN)):
+    for changed in (cluster, replace(cluster, requested_restarts=1), replace(cluster, release=BROKEN)):
         assert isinstance(next_action(changed, replace(lost, drift="")), Wait)
     with pytest.raises(Fenced):
         with_retries(harness.backend.continue_after_loss, cluster, 3, fencing_token=1)

@@ -10,6 +10,7 @@ from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RepairLim
 from provisioning.errors import RepairLimitReached
 from provisioning.models import Cluster
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     create_backup,
@@ -40,7 +41,7 @@ def test_operations_go_on_once_repairs_have_changed_nothing(alice, region, clust
     reconcile_now(cluster)
     assert failing.exists(), "the next round of repairs must not end the alert"
 
-    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_until_idle(cluster)
     assert latest_operation(cluster, alice).state == "succeeded"
 
@@ -50,7 +51,7 @@ def test_a_region_that_refuses_the_objects_takes_backups_but_stops_no_node(alice
     assert create_backup(alice, cluster)
     assert latest_operation(cluster, alice).state == "succeeded"
 
-    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_now(cluster)
     assert latest_operation(cluster, alice).state == "failed"
     assert region.is_running(cluster.pk)

@@ -19,6 +19,7 @@ from provisioning.domain.spec import ObservedCluster, ObservedNode, ReleaseState
 from provisioning.domain.verdicts import PRIORS, Baseline, Verdict
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Cluster, Operation
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
@@ -103,7 +104,7 @@ def test_a_repair_during_creation_keeps_its_steps_and_progress(
 
 def test_a_repair_before_a_change_skips_none_of_its_steps(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     region.clusters[healthy.pk].drift = "Service gateway is missing"
-    services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
+    restart_cluster(actor=alice.actor, cluster_id=healthy.pk)
     reconciler.reconcile_once(healthy.pk)
     steps = latest_operation(healthy, alice).steps
     assert [step.state for step in steps] == [StepState.RUNNING, StepState.PENDING, StepState.PENDING]
@@ -431,7 +432,7 @@ def test_an_unexpected_error_backs_off_and_leaks_no_details(
     ("change", "phase", "verbs"),
     [
         (services.suspend_cluster, Phase.SUSPENDED, ["stop"]),
-        (services.revoke_access, Phase.HEALTHY, ["stop", "start"]),
+        (restart_cluster, Phase.HEALTHY, ["stop", "start"]),
     ],
 )
 def test_changes_of_a_healthy_cluster(
@@ -451,7 +452,7 @@ def test_an_operation_without_steps_stays_open_until_convergence(
     alice: Person, healthy: Cluster, region: FakeRegion
 ) -> None:
     region.slow = True
-    services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
+    restart_cluster(actor=alice.actor, cluster_id=healthy.pk)
     reconciler.reconcile_once(healthy.pk)
     operation = services.suspend_cluster(actor=alice.actor, cluster_id=healthy.pk)
     faults: list[list[Exception]] = [[], [RegionUnreachable("The region is not responding.")]]

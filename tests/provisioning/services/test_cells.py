@@ -16,6 +16,7 @@ from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import Lifecycle, ObservedUsage
 from provisioning.errors import NoCapacity
 from provisioning.models import Cluster, Orphan, Size
+from provisioning.services.cluster.clusters import restart_cluster
 from provisioning.services.orphans import preview_adoption
 from tenants.db_time import database_now
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -220,12 +221,12 @@ def test_a_resize_does_not_succeed_while_a_late_monitor_holds_up_its_cell(alice,
     assert latest_operation(cluster, alice).state == "running"
 
 
-def test_a_revocation_restarts_the_intact_cell_while_another_is_down(alice, region, create):
+def test_a_restart_replaces_the_intact_cell_while_another_is_down(alice, region, create):
     cluster = create("2x3")
     nodes = region.clusters[cluster.pk].nodes
     for node_id in (4, 5):
         nodes[node_id].is_hung = True
-    services.revoke_access(**target(alice, cluster))
+    restart_cluster(**target(alice, cluster))
 
     for _ in range(8):
         reconcile_now(cluster)
@@ -238,7 +239,7 @@ def test_a_revocation_restarts_the_intact_cell_while_another_is_down(alice, regi
 def test_a_stalled_restart_does_not_keep_a_cell_down(alice, region, create):
     cluster = create("2x3")
     region.faults["reserve"] = [Permanent("The region refuses.")]
-    services.revoke_access(**target(alice, cluster))
+    restart_cluster(**target(alice, cluster))
     reconcile_until_idle(cluster)
     assert latest_operation(cluster, alice).state == "failed"
 

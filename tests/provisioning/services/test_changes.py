@@ -33,6 +33,7 @@ from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Reg
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services import orphans
 from provisioning.services.cluster import schedules
+from provisioning.services.cluster.clusters import restart_cluster
 from tenants.paging import Page
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
@@ -170,9 +171,9 @@ def test_more_nodes_without_capacity_are_rolled_back(alice: Person, three_nodes:
 # --- rolling restarts -------------------------------------------------------------------------------------------------
 
 
-def test_revoking_access_restarts_nodes_one_at_a_time(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
+def test_a_restart_replaces_nodes_one_at_a_time(alice: Person, three_nodes: Cluster, region: FakeRegion) -> None:
     region.calls.clear()
-    operation = services.revoke_access(actor=alice.actor, cluster_id=three_nodes.pk)
+    operation = restart_cluster(actor=alice.actor, cluster_id=three_nodes.pk)
     for _ in range(20):
         make_due(three_nodes)
         reconciler.reconcile_once(three_nodes.pk)
@@ -527,7 +528,7 @@ def test_a_schedule_has_bounds(alice: Person, healthy: Cluster, field: str, valu
 
 def test_a_cluster_that_is_busy_is_backed_up_later(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.update_cluster(actor=alice.actor, cluster_id=healthy.pk, backup_every_hours=1)
-    services.revoke_access(actor=alice.actor, cluster_id=healthy.pk)
+    restart_cluster(actor=alice.actor, cluster_id=healthy.pk)
     assert schedules.start_due_backups() == 0
     reconcile_until_idle(healthy)
     assert schedules.start_due_backups() == 1

@@ -26,6 +26,7 @@ from provisioning.models import Cluster, Operation, Region
 from provisioning.reconciler import periodic
 from provisioning.services import regions
 from provisioning.services.cluster import schedules
+from provisioning.services.cluster.clusters import restart_cluster
 from tenants.actor import SYSTEM
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
@@ -263,7 +264,7 @@ def test_stalled_cluster_stays_stalled_and_stopped_during_maintenance(team: Pers
     reconcile_repeatedly(cluster)
     region.faults["start"] = [Permanent("Refused.")]
     region.kill(cluster.pk)
-    services.revoke_access(actor=team.actor, cluster_id=cluster.pk)
+    restart_cluster(actor=team.actor, cluster_id=cluster.pk)
     reconcile_repeatedly(cluster, times=3)
     regions.start_maintenance(actor=SYSTEM, slug="pretend")
     region.calls.clear()

@@ -10,6 +10,7 @@ from provisioning import services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.errors import NoCapacity
 from provisioning.models import Cluster, Region, Size
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, latest_operation, reconcile_now, reconcile_until_idle, reloaded
 
@@ -46,7 +47,7 @@ def test_a_resize_without_room_stops_nothing_and_goes_back_to_the_size_that_ran(
 def test_a_change_that_supersedes_a_failing_resize_still_completes(alice, region, cluster):
     region.faults["reserve"] = [NoCapacity("No memory.")]
     resize(alice, cluster, "single-4g")
-    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_until_idle(cluster)
 
     assert latest_operation(cluster, alice).state == "succeeded"
@@ -55,7 +56,7 @@ def test_a_change_that_supersedes_a_failing_resize_still_completes(alice, region
 
 def test_another_restart_waits_for_its_reservation_but_a_suspension_does_not(alice, region, cluster):
     region.faults["reserve"] = [NoCapacity("No memory.")] * 9
-    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_now(cluster, 2)
     assert "stop" not in region.verbs()
 

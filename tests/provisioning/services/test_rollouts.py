@@ -19,6 +19,7 @@ from provisioning.errors import ReleaseUnavailable
 from provisioning.models import Backup, Cluster, Operation, Region
 from provisioning.services import stale_database
 from provisioning.services.cluster import schedules
+from provisioning.services.cluster.clusters import restart_cluster
 from tenants.paging import parse_page
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person
@@ -152,7 +153,7 @@ def test_failed_backup_does_not_stop_repairs(alice: Person, healthy: Cluster, re
 
 def fail_rolling_restart(person: Person, three: Cluster, region: FakeRegion) -> None:
     """Stall a cluster of three nodes, with a change that is not rolled back."""
-    operation = services.revoke_access(actor=person.actor, cluster_id=three.pk)
+    operation = restart_cluster(actor=person.actor, cluster_id=three.pk)
     region.faults["stop"] = [ReleaseUnavailable("The image is gone.")]
     reconcile_now(three, 2)
     operation.refresh_from_db()

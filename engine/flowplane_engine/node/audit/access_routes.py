@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import re
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.management_server import declare_route, json_response, read_number, refuse_parameter
@@ -54,7 +55,11 @@ class AccessRoutes:
 
     def describe(self) -> dict[str, int]:
         """Return their part of the node's status."""
-        return {"revoked_through": self._revocations.through, "unaudited_changes": self._journal.count_ended()}
+        return {
+            "revoked_through": self._revocations.through,
+            "revoked_below_version": self._revocations.below_version,
+            "unaudited_changes": self._journal.count_ended(),
+        }
 
     async def _revoke(self, query: Query) -> HttpResponse:
         after = read_number(query, "after")
@@ -69,6 +74,7 @@ class AccessRoutes:
     @contextmanager
     def revoking(self) -> Iterator[None]:
         """Enforce the revocations that are added meanwhile, even if the disk does not take them."""
+        version = self._revocations.below_version
         try:
             yield
         except OSError as error:
@@ -77,7 +83,8 @@ class AccessRoutes:
         if self._verifier is not None:
             self._verifier.forget_tokens()
         if self._basic is not None:
-            self._server.recheck_calls(self._basic.explain_revocation)
+            is_new_version = self._revocations.below_version > version
+            self._server.recheck_calls(partial(self._basic.explain_revocation, is_new_version=is_new_version))
 
     async def _list_changes(self, _: Query) -> HttpResponse:
         return json_response({"items": self._journal.list_ended()})

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 import secrets
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.node.audit.access_lease import ACCESS_TOPIC, AccessLease, CallPeer
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.access.kept_tokens import KeptToken, KeptTokens
@@ -24,15 +25,15 @@ _CHECK_SECONDS: Final = 0.5
 _CALL_SECONDS: Final = 2.0
 _ENTRIES_PER_CALL: Final = 50
 _KEPT: Final = b"kept"
-_TOPIC: Final = "access"
 _PROCESS_FACT: Final = "process"
-_CallPeer: TypeAlias = Callable[[bytes, float], Awaitable[bytes]]
 
 
 class _News(msgspec.Struct):
     revocations: bytes = b""
     entries: list[Entry] = []
     tokens: list[KeptToken] = []
+    # Set by a node that asks for the revocations, and tells nothing.
+    fingerprint: bytes = b""
 
 
 @dataclass(slots=True)
@@ -48,6 +49,8 @@ class AccessSharing:
     def __init__(
         self, node: Node, revocations: Revocations, tokens: KeptTokens, journal: ChangeJournal, access: AccessRoutes
     ) -> None:
+        self.has_peers = node.layout.is_cluster or node.layout.cells > 1
+        self.lease = AccessLease(node, revocations, access)
         self._node = node
         self._revocations = revocations
         self._tokens = tokens
@@ -57,7 +60,7 @@ class AccessSharing:
         access.on_revocation = node.idling.note_work
         process_name = secrets.token_bytes(8)
         node.cells.share(_PROCESS_FACT, lambda: process_name)
-        node.cells.serve(_TOPIC, self._hear)
+        node.cells.serve(ACCESS_TOPIC, self._hear)
         node.cells.listeners.append(self._follow_links)
         self._linked: set[int] = set()
 
@@ -69,8 +72,12 @@ class AccessSharing:
 
     async def run(self) -> None:
         """Run until cancelled. A single node returns at once."""
+        if self.has_peers:
+            await asyncio.gather(self._tell_regularly(), self.lease.run())
+
+    async def _tell_regularly(self) -> None:
         told: dict[str, _Told] = {}
-        while self._node.layout.is_cluster or self._node.layout.cells > 1:
+        while True:
             await self._node.idling.pause(_CHECK_SECONDS)
             peers = self._list_peers()
             told = {peer: told.get(peer) or _Told() for peer in peers}
@@ -78,16 +85,16 @@ class AccessSharing:
                 with suppress(NotLeader, Unavailable):
                     await self._tell(peers[peer], told[peer], [] if place else self._journal.list_own())
 
-    def _list_peers(self) -> dict[str, _CallPeer]:
+    def _list_peers(self) -> dict[str, CallPeer]:
         """Return the other processes by their names: first those of this cell, and then those of the next cells."""
         node = self._node
-        peers: dict[str, _CallPeer] = {peer: partial(node.call_access, peer) for peer in node.list_access_peers()}
+        peers: dict[str, CallPeer] = {peer: partial(node.call_access, peer) for peer in node.list_access_peers()}
         reports = node.cells.reports
         for node_id in sorted(reports, key=lambda other: (other < node.layout.first_node, other)):
-            peers[reports[node_id].facts[_PROCESS_FACT].hex()] = partial(node.cells.ask_node, node_id, _TOPIC)
+            peers[reports[node_id].facts[_PROCESS_FACT].hex()] = partial(node.cells.ask_node, node_id, ACCESS_TOPIC)
         return peers
 
-    async def _tell(self, call: _CallPeer, told: _Told, entries: list[Entry]) -> None:
+    async def _tell(self, call: CallPeer, told: _Told, entries: list[Entry]) -> None:
         revision = self._revocations.revision
         told.entry_ids &= {entry.id for entry in entries}
         missing = [entry for entry in entries if entry.id not in told.entry_ids][:_ENTRIES_PER_CALL]
@@ -104,6 +111,8 @@ class AccessSharing:
 
     async def _hear(self, content: bytes) -> bytes:
         news = msgspec.msgpack.decode(content, type=_News)
+        if news.fingerprint:
+            return self.lease.answer(news.fingerprint)
         if news.revocations:
             with self._access.revoking():
                 self._revocations.merge(news.revocations)

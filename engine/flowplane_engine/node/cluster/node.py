@@ -231,6 +231,11 @@ class ClusterNode(Node):
         peers = sorted(self._peers.alive.values(), key=lambda peer: (peer.node_id < self.layout.node_id, peer.node_id))
         return [peer.token for peer in peers if peer.shares_access and not peer.is_leaving]
 
+    def list_log_peers(self) -> dict[str, bool]:
+        """See `Node`."""
+        peers = self._peers.alive.values()
+        return {peer.token: peer.shares_access for peer in peers if peer.node_id < self.layout.replicas}
+
     async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
         """See `Node`."""
         return await self._calls.request(peer, _ACCESS_TOPIC, content, seconds)

@@ -242,6 +242,10 @@ class Node(ABC):
         """Return the names of the other processes with `serve_access`, beginning with the next node's."""
         return []
 
+    def list_log_peers(self) -> dict[str, bool]:
+        """Return the names of the other processes that have a log server, and whether each has `serve_access`."""
+        return {}
+
     async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
         """Have `serve_access` of one of them answer. Raises as `forward`."""
         raise NotLeader

@@ -212,10 +212,12 @@ async def _delete(request: RestRequest) -> None:
 async def _create_link(request: RestRequest) -> HttpResponse:
     """Links are signed and not stored, so their number needs no limit."""
     duration = request.read(_LinkBody).time_to_live
+    # A revocation during the search must end this link too.
+    audience = request.list_audiences()[0]
     found = await _find(request)
     attachment = found.attachment
     expires_at = min(filter(None, (found.now + duration, attachment.expires_at)))
-    signature = sign_link(attachment, expires_at, request.audiences[0])
+    signature = sign_link(attachment, expires_at, audience)
     url = f"{request.head.base_url}/v2{LINK_PATH}{attachment.key}-{expires_at}-{signature}"
     return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode({"url": url, "expiresAt": to_datetime(expires_at)}))
 
@@ -224,5 +226,5 @@ async def _create_link(request: RestRequest) -> HttpResponse:
 async def _follow_link(request: RestRequest) -> HttpResponse:
     if (parts := _LINK.fullmatch(request.names[0])) is None:
         raise invalid_link()
-    link = own.AttachmentLink(int(parts[1]), int(parts[2]), parts[3], request.audiences)
+    link = own.AttachmentLink(int(parts[1]), int(parts[2]), parts[3], request.list_audiences())
     return await _read(request, (await request.call("FollowAttachmentLink", link)).attachment)

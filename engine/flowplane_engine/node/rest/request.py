@@ -33,7 +33,7 @@ class RestRequest:
         keys, names: the path's `{key}` and `{name}` segments.
         parameters: those of the query, which the route has declared.
         scopes: the token's, which have admitted it to the route. None allows everything.
-        audiences: those that the node accepts, the current one first.
+        list_audiences: returns those that the node accepts, the current one first.
     """
 
     route: str
@@ -47,7 +47,7 @@ class RestRequest:
     view: AskView | None
     is_test: bool = False
     scopes: frozenset[str] | None = None
-    audiences: tuple[str, ...] = ("",)
+    list_audiences: Callable[[], tuple[str, ...]] = lambda: ("",)
 
     @property
     def key(self) -> int:

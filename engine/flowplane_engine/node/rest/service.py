@@ -86,7 +86,7 @@ class RestService:
         view: AskView | None = None,
         *,
         is_test: bool = False,
-        audiences: tuple[str, ...] = ("",),
+        list_audiences: Callable[[], tuple[str, ...]] = lambda: ("",),
     ) -> None:
         """`authorize` checks the authorization header; None allows all."""
         self._handlers = handlers
@@ -95,7 +95,7 @@ class RestService:
         self._view = view
         self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
         self._is_test = is_test
-        self._audiences = audiences
+        self._list_audiences = list_audiences
         self._table = load_table()
         # The token is checked before the route is looked up, so that a stranger learns nothing about other paths.
         public_paths = [re.sub(r"\{.*", ".*", route.path) for route in self._table.routes if route.is_public]
@@ -162,7 +162,7 @@ class RestService:
                 self._view,
                 self._is_test,
                 scopes,
-                self._audiences,
+                self._list_audiences,
             )
             result = await route.handler(request)
             if result is None:

@@ -51,10 +51,13 @@ class SenderAccess:
         read_keys: Callable[[], Awaitable[KeyDigests | None]],
         read_scopes: Callable[[str], frozenset[str] | None] | None,
         receive: Callable[[HttpHead, frozenset[str], bytes], Awaitable[HttpResponse]],
+        read_revoked_version: Callable[[], int] = lambda: 0,
     ) -> None:
         self._read_keys = read_keys
         self._read_scopes = read_scopes
         self._receive = receive
+        self._read_revoked_version = read_revoked_version
+        self._read_for_version = 0
         self._keys = KeyDigests()
         self._read_at = -math.inf
         self._reading: asyncio.Task[bool] | None = None
@@ -104,7 +107,7 @@ class SenderAccess:
         """Return whether the keys are new enough. A refusal is final for a sender, so it needs the very latest."""
         arrived_at = time.monotonic()
         budget = self._waiting[digest in self._keys.active]
-        while self._read_at < arrived_at - (FRESH_SECONDS if digest in self._keys.active else 0):
+        while self._read_at < arrived_at - (FRESH_SECONDS if self._was_valid(digest) else 0):
             if not budget.reserve(size):
                 return False
             try:
@@ -114,6 +117,10 @@ class SenderAccess:
                 budget.release(size)
         return True
 
+    def _was_valid(self, digest: str) -> bool:
+        """Return whether the last read has found this key, and access was not revoked since."""
+        return digest in self._keys.active and self._read_for_version == self._read_revoked_version()
+
     def _start_reading(self) -> asyncio.Task[bool]:
         if self._reading is None or self._reading.done():
             self._reading = asyncio.create_task(self._read())
@@ -122,9 +129,11 @@ class SenderAccess:
     async def _read(self) -> bool:
         await asyncio.sleep(max(self._read_at + _READ_INTERVAL_SECONDS - time.monotonic(), 0))
         asked_at = time.monotonic()
+        version = self._read_revoked_version()
         if (keys := await self._read_keys()) is not None:
             self._keys = keys
             self._read_at = asked_at
+            self._read_for_version = version
         return keys is not None
 
 

@@ -50,7 +50,9 @@ class ViewRoutes:
         self._read_scopes = read_scopes
         self._find_archived_ends = find_archived_ends
         self._otherwise = otherwise
-        self._senders = SenderAccess(view.read_sender_keys, read_scopes, self._respond)
+        self._senders = SenderAccess(
+            view.read_sender_keys, read_scopes, self._respond, lambda: view.audiences.revoked_below_version
+        )
         # The control plane reads these for itself, so they are not in the contract from which it derives its API.
         route = Router[bytes](process=Process.NODE, scopes=None, credential_needs=Scope.READ, spread=Spread.OWN_CELL)
         route.add("GET", "nodes", self._list_nodes, since=Since("1.5.0"))

@@ -12,6 +12,7 @@ from flowplane_engine.node.server.calls import Calls
 from flowplane_engine.node.server.frame_writer import FrameWriter
 from flowplane_engine.node.server.frames import ConnectionFault, ErrorCode, FrameReader, StreamFault, encode_frame
 from flowplane_engine.node.server.headers import DECODED_LISTS
+from flowplane_engine.node.server.holding import FindWait
 from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits, RateLimit
 from flowplane_engine.node.server.method import Method
@@ -48,11 +49,15 @@ class Connection(asyncio.Protocol):
         *,
         on_lost: Callable[[Connection], None],
         on_http1: Callable[[Connection, asyncio.Transport, bytes], None],
+        find_wait: FindWait,
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._limits = limits
         self._on_lost = on_lost
         self._on_http1 = on_http1
+        self._find_wait = find_wait
+        # What has arrived since a wait began.
+        self._held = b""
         budget = ByteBudget(limits.buffered_bytes_per_connection, server_budget)
         self._writer = FrameWriter(self._loop, budget, limits.buffered_bytes_per_connection)
         self._calls = Calls(methods, service, limits, self._writer, budget, self._on_idle)
@@ -127,6 +132,28 @@ class Connection(asyncio.Protocol):
         try:
             if self._preface is not None:
                 data = self._receive_preface(data)
+        except ConnectionFault as fault:
+            self._fail(fault.code, fault.reason)
+            return
+        if self._held:
+            self._held += data
+        elif data and (wait := self._find_wait()) is not None:
+            assert self._transport is not None
+            self._held = data
+            self._transport.pause_reading()
+            wait.add_done_callback(self._end_wait)
+        else:
+            self._receive_frames(data)
+
+    def _end_wait(self, _: asyncio.Future[None]) -> None:
+        data = self._held
+        self._held = b""
+        if self._transport is not None and not self._is_closing:
+            self._transport.resume_reading()
+            self._receive_frames(data)
+
+    def _receive_frames(self, data: bytes) -> None:
+        try:
             for kind, flags, stream_id, payload in self._frames.read(data):
                 try:
                     self._receive_frame(kind, flags, stream_id, payload)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, cast
 import h11
 
 from flowplane_engine.node.server.deadline import Deadline
+from flowplane_engine.node.server.holding import FindWait
 from flowplane_engine.node.server.http import (
     HttpHead,
     check_body_length,
@@ -35,7 +36,12 @@ class Http1Connection(asyncio.Protocol):
     """Serves the requests of one client in their order."""
 
     def __init__(
-        self, service: HttpService, limits: Limits, budget: ByteBudget, on_lost: Callable[[Http1Connection], None]
+        self,
+        service: HttpService,
+        limits: Limits,
+        budget: ByteBudget,
+        on_lost: Callable[[Http1Connection], None],
+        find_wait: FindWait,
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._service = service
@@ -43,6 +49,9 @@ class Http1Connection(asyncio.Protocol):
         self._server_budget = budget
         self._budget = budget
         self._on_lost = on_lost
+        self._find_wait = find_wait
+        self._is_waiting = False
+        self._held_head: HttpHead | None = None
         self._deadline = Deadline(self._loop)
         self._is_idle = True
         self._is_draining = False
@@ -142,7 +151,7 @@ class Http1Connection(asyncio.Protocol):
     def _advance(self) -> None:
         """Work through what has arrived, until more is needed or a request is being answered."""
         try:
-            while self._task is None and not self._is_writing_paused and not self._is_closing:
+            while self._task is None and not self._is_writing_paused and not self._is_closing and not self._is_waiting:
                 if self._has_responded and not self._reader.is_in_body:
                     self._finish_request()
                 elif not self._read_part():
@@ -163,8 +172,8 @@ class Http1Connection(asyncio.Protocol):
             self._is_idle = False
             self._deadline.set(self._limits.request_seconds, self._time_out)
         try:
-            if not reader.is_in_body:
-                head = reader.read_head()
+            if self._held_head is not None or not reader.is_in_body:
+                head = self._take_head()
                 if head is None:
                     return False
                 self._admit(head)
@@ -176,6 +185,26 @@ class Http1Connection(asyncio.Protocol):
         except Refused as error:
             self._refuse(error)
         return True
+
+    def _take_head(self) -> HttpHead | None:
+        """Return the next request's head, unless it is incomplete or must wait."""
+        if (head := self._held_head) is not None:
+            self._held_head = None
+            return head
+        head = self._reader.read_head()
+        if head is None or (wait := self._find_wait()) is None:
+            return head
+        self._held_head = head
+        self._is_waiting = True
+        self._transport.pause_reading()
+        wait.add_done_callback(self._end_wait)
+        return None
+
+    def _end_wait(self, _: asyncio.Future[None]) -> None:
+        self._is_waiting = False
+        if not self._is_closing:
+            self._transport.resume_reading()
+            self._advance()
 
     def _admit(self, head: HttpHead) -> None:
         self._head = head

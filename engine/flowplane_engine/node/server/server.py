@@ -11,6 +11,7 @@ from typing import Final
 
 from flowplane_engine.node.server.certificate import CertificateFiles
 from flowplane_engine.node.server.connection import Connection
+from flowplane_engine.node.server.holding import FindWait
 from flowplane_engine.node.server.http import HttpService, serve_nothing
 from flowplane_engine.node.server.http1 import Http1Connection
 from flowplane_engine.node.server.limits import ByteBudget, Limits
@@ -39,6 +40,7 @@ class RpcServer:
         self.port = 0
         self.methods = methods
         self.service = service
+        self.find_wait: FindWait = lambda: None
         self._limits = limits
         self._max_connections = min(limits.connections, count_client_descriptors())
         self._budget = ByteBudget(limits.buffered_bytes)
@@ -130,7 +132,13 @@ class RpcServer:
                 continue
             self._is_full = False
             connection = Connection(
-                self.methods, self.service, self._limits, self._budget, on_lost=self._forget, on_http1=self._switch
+                self.methods,
+                self.service,
+                self._limits,
+                self._budget,
+                on_lost=self._forget,
+                on_http1=self._switch,
+                find_wait=self.find_wait,
             )
             self._connections.add(connection)
             self._is_empty.clear()
@@ -162,7 +170,7 @@ class RpcServer:
 
     def _switch(self, replaced: Connection, transport: asyncio.Transport, received: bytes) -> None:
         """Continue with HTTP/1.1."""
-        connection = Http1Connection(self.service, self._limits, self._budget, self._forget)
+        connection = Http1Connection(self.service, self._limits, self._budget, self._forget, self.find_wait)
         self._connections.discard(replaced)
         self._connections.add(connection)
         transport.set_protocol(connection)

@@ -30,6 +30,7 @@ from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.access.audiences import Audiences
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.view_host.cell_relay import CellRelay
@@ -46,12 +47,14 @@ _read_counted = msgspec.msgpack.Decoder(Counted).decode
 class ViewHost:
     """The cluster's view, as this node's clients see it."""
 
-    def __init__(self, node: Node, keeper: ViewKeeper, events: EventLog, *, has_view: bool, token_version: int) -> None:
+    def __init__(
+        self, node: Node, keeper: ViewKeeper, events: EventLog, *, has_view: bool, audiences: Audiences
+    ) -> None:
         self.presence = WorkerPresence()
         self._node = node
         self._keeper = keeper
         self._has_view = has_view
-        self._token_version = token_version
+        self.audiences = audiences
         self._requests = 0
         self._searches = asyncio.Semaphore(_MAX_REQUESTS)
         self._intake = EventIntake(events.append, self._count_events)
@@ -91,7 +94,8 @@ class ViewHost:
         """Return the view's answer. Raises `Refused`."""
         if not self._has_view:
             raise Refused(messages.NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
-        call.token_version = self._token_version
+        call.token_version = self.audiences.current_version
+        call.revoked_below_version = self.audiences.revoked_below_version
         if self._relay is not None:
             return await self._relay.ask(call, 2 * RESPONSE_SECONDS + 1)
         try:
@@ -142,9 +146,10 @@ class ViewHost:
 
         An unauthenticated caller must not start the view of an unused cluster.
         """
+        request = ReadSenderKeys(self.audiences.revoked_below_version)
         if self._node.layout.cell != FIRST_CELL:
             with suppress(*_NO_RESPONSE):
-                return msgspec.msgpack.decode(await self._ask_first_cell(ReadSenderKeys()), type=KeyDigests)
+                return msgspec.msgpack.decode(await self._ask_first_cell(request), type=KeyDigests)
             return None
         election = self._keeper.look_around()
         is_idle = [not view.is_needed and view.fitness == Fitness.CURRENT for view in election.views.values()]
@@ -152,7 +157,7 @@ class ViewHost:
             return KeyDigests()
         with suppress(*_NO_RESPONSE):
             if not election.has_earlier_view and any(view.is_needed for view in election.views.values()):
-                return msgspec.msgpack.decode(await self._ask_active(ReadSenderKeys()), type=KeyDigests)
+                return msgspec.msgpack.decode(await self._ask_active(request), type=KeyDigests)
         return None
 
     async def run(self) -> None:

@@ -35,7 +35,7 @@ class SenderKeys:
     """A cluster's keys, by their ids."""
 
     def __init__(self, store: SettingsStore, oldest_token_version: int = 0) -> None:
-        self._oldest_token_version = oldest_token_version
+        self.oldest_token_version = oldest_token_version
         self._store = store
         self.reload()
 
@@ -46,7 +46,11 @@ class SenderKeys:
     @property
     def valid(self) -> dict[str, StoredKey]:
         """Those since access was last revoked. That needs no write, so neither a full disk nor a restore undoes it."""
-        return {it.id: it for it in self.entries.values() if it.token_version >= self._oldest_token_version}
+        return {it.id: it for it in self.entries.values() if it.token_version >= self.oldest_token_version}
+
+    def revoke_below(self, token_version: int) -> None:
+        """End the keys of earlier versions. The nodes store that version, and name it in each request."""
+        self.oldest_token_version = max(self.oldest_token_version, token_version)
 
     def delete_revoked(self) -> None:
         """Keep the files bounded. Raises `OSError`."""

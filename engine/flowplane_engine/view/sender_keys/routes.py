@@ -45,8 +45,8 @@ def create_sender_key(request: _Request, body: schemas.NewSenderKey) -> schemas.
     if len(request.view.sender_keys.valid) >= MAX_SENDER_KEYS:
         detail = f"A cluster has at most {MAX_SENDER_KEYS} sender keys. Revoke one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    if request.token_version < request.view.settings.oldest_token_version:
-        detail = "This cluster's nodes are restarting. Try again afterwards, with a new token."
+    if request.token_version < request.view.sender_keys.oldest_token_version:
+        detail = "Access to this cluster is being revoked. Try again afterwards, with a new token."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     secret = KEY_PREFIX + secrets.token_hex(24)
     key = StoredKey(

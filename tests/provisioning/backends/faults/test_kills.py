@@ -13,6 +13,7 @@ import pytest
 from provisioning import planner, services
 from provisioning.domain.enums import OperationState
 from provisioning.models import Operation
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, reconciliations
 from tests.provisioning.backends.faults.scenarios import (
     is_timing_dependent,
@@ -38,7 +39,7 @@ SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     "create": lambda customer: customer.create(),
     "suspend": from_healthy(services.suspend_cluster),
     "resume": request_resume,
-    "revoke access": from_healthy(services.revoke_access),
+    "restart": from_healthy(restart_cluster),
     "more memory": from_healthy(services.resize_cluster, size="small-plus"),
     "delete": deletion_after_window,
     "delete at once": from_healthy(services.request_deletion, purge=True),

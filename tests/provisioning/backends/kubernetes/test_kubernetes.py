@@ -105,16 +105,16 @@ def test_older_reconciliation_is_fenced_between_two_requests(
     apply_all = slow_backend._writer.apply_all
 
     def apply_late(*args: Any, **options: Any) -> Any:
-        with_retries(harness.backend.start, replace(cluster, audience="newer"), cluster.node_ids, fencing_token=new)
+        with_retries(harness.backend.start, replace(cluster, requested_restarts=2), cluster.node_ids, fencing_token=new)
         return apply_all(*args, **options)
 
     slow_backend._writer.apply_all = apply_late  # type: ignore[method-assign]
     with pytest.raises((Temporary, Fenced)):
-        slow_backend.start(replace(cluster, audience="older"), cluster.node_ids, fencing_token=old)
+        slow_backend.start(replace(cluster, requested_restarts=1), cluster.node_ids, fencing_token=old)
     annotations = harness.namespace(cluster).get("statefulset/engine")["spec"]["template"]["metadata"]["annotations"]
     with_retries(harness.backend.repair, cluster, fencing_token=harness.next_token())
 
-    assert annotations["flowplane.dev/digest"] == replace(cluster, audience="newer").digest
+    assert annotations["flowplane.dev/digest"] == replace(cluster, requested_restarts=2).digest
 
 
 # --- Wait reasons -----------------------------------------------------------------------------------------------------

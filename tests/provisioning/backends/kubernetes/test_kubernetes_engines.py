@@ -59,7 +59,7 @@ def test_a_restart_is_proved_possible_while_the_engine_serves(harness, monkeypat
     with new_cluster(harness) as small:
         reconcile_fully(harness, small)
         before = harness.pod_uids(small)
-        assert not reserve(replace(small, audience="other"))
+        assert not reserve(replace(small, requested_restarts=1))
 
         huge = replace(small, size=replace(small.size, memory_mib=2**21))
         assert eventually(lambda: "finds room" in reserve(huge) and len(placeholders()) == 2)

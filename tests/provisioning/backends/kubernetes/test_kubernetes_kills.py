@@ -20,6 +20,7 @@ from provisioning.domain.enums import OperationState
 from provisioning.former.requests import delete_former_data, start_on_new_engine
 from provisioning.models import Cluster, Operation
 from provisioning.services import reconcile_results as recording
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.engine_releases import LATER_RELEASE
 from tests.kubernetes import Kubernetes
 from tests.provisioning.backends.faults.customers import SLUG, Customer, Customers, desired_of, reconciliations
@@ -72,7 +73,7 @@ SCENARIOS: dict[str, Callable[[Customer], Operation]] = {
     ROLLED_BACK: upgrading,
     "upgrade cancelled": cancel_upgrade,
     "create": lambda customer: customer.create(),
-    "revoke access": from_healthy(services.revoke_access),
+    "restart": from_healthy(restart_cluster),
     "upgrade three nodes": from_healthy(services.upgrade_cluster, "resilient", release=LATER_RELEASE),
     "restore three nodes": restore_scenario("resilient"),
     "remove two nodes": from_healthy(services.resize_cluster, "resilient-plus", size="resilient"),

@@ -269,7 +269,7 @@ def test_drift_is_only_checked_if_the_pod_matches_the_desired_state() -> None:
 
     assert is_steady(DESIRED, ready())
     assert not is_steady(DESIRED, pod())
-    assert not is_steady(replace(DESIRED, audience="other"), ready())
+    assert not is_steady(replace(DESIRED, requested_restarts=1), ready())
     # Data that is not restored yet must not reach the template that a replacement pod starts from.
     assert not is_steady(RESTORED, ready())
 
@@ -281,7 +281,7 @@ def test_unready_pod_that_matches_the_desired_state_becomes_late() -> None:
     assert is_late(DESIRED, pod(age_seconds=60))
     assert not is_late(DESIRED, pod(age_seconds=10)), "a normal start can take this long"
     assert not is_late(DESIRED, ready())
-    assert not is_late(replace(DESIRED, audience="other"), pod(age_seconds=60))
+    assert not is_late(replace(DESIRED, requested_restarts=1), pod(age_seconds=60))
     assert not is_late(RESTORED, pod(age_seconds=60))
 
 

@@ -111,7 +111,7 @@ def test_a_smaller_size_replaces_one_pod_at_a_time(harness: KubernetesHarness) -
 
 
 def test_stop_replaces_only_the_named_pod(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
-    before, changed = set(harness.pod_uids(cluster)), replace(cluster, audience="changed")
+    before, changed = set(harness.pod_uids(cluster)), replace(cluster, requested_restarts=1)
 
     with_retries(harness.backend.stop, changed, [1], fencing_token=harness.next_token())
     await_observed(harness.backend, changed, lambda observed: observed.node(1).digest == changed.digest)
@@ -207,7 +207,7 @@ def test_a_deleted_secret_is_only_replaced_once_no_node_uses_it(
         namespace.kubectl("patch", "secret/cluster-secret", "-p", '{"stringData": {"secret": "other"}}')
     namespace.kubectl("delete", "secret/cluster-secret", "networkpolicy/log")
 
-    for desired in (cluster, replace(cluster, audience="changed")):
+    for desired in (cluster, replace(cluster, requested_restarts=1)):
         with pytest.raises(Permanent, match="Suspend the cluster and resume it"):
             reconcile_fully(harness, desired)
     assert harness.pod_uids(cluster) == before

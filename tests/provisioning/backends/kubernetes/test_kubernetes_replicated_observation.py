@@ -163,7 +163,7 @@ def test_a_pod_that_kubernetes_is_about_to_create_needs_no_start() -> None:
 
 def test_drift_is_not_checked_while_any_pod_is_outdated() -> None:
     assert observation(workload_of(READY, READY, READY)).is_steady
-    assert not observation(workload_of(single.ready(replace(DESIRED, audience="old")), READY, READY)).is_steady
+    assert not observation(workload_of(single.ready(replace(DESIRED, requested_restarts=1)), READY, READY)).is_steady
 
 
 @pytest.mark.parametrize(

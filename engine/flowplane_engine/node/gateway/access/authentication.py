@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from joserfc import jws, jwt
 from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, MissingClaimError
 
+from flowplane_engine.node.gateway.access.audiences import Audiences
 from flowplane_engine.node.gateway.access.token_keys import TokenKeyFile, TokenKeys
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
@@ -71,13 +72,9 @@ class TokenVerifier:
         """
         if not audience:
             raise ValueError("Token keys need an audience. Without one, tokens for other engines would be accepted.")
-        self._audiences = (audience, *earlier_audiences)
+        self._audiences = Audiences((audience, *earlier_audiences), revocations)
+        self._own_names = (self._audiences.name, *earlier_audiences)
         self._revocations = revocations
-        self._claims = jwt.JWTClaimsRegistry(
-            leeway=CLOCK_TOLERANCE_SECONDS,
-            aud={"essential": True, "values": [name + suffix for name, suffix in product(self._audiences, _SUFFIXES)]},
-            exp={"essential": True},
-        )
         self._key_file = TokenKeyFile(key_file)
         self._use(self._key_file.latest())
 
@@ -107,13 +104,28 @@ class TokenVerifier:
         """Check every token again at its next use."""
         self._use(self._keys)
 
-    def explain_revocation(self, header: str) -> str:
-        """Return why an admitted call must end, or "". A stream outlasts its token's expiry, and its key."""
+    def opens_only_view(self, header: str) -> bool:
+        """Return whether a header has a valid token for the view alone."""
+        try:
+            return Scope.CREDENTIAL not in self.read_scopes(header)
+        except Refused:
+            return False
+
+    def explain_revocation(self, header: str, *, is_new_version: bool = False) -> str:
+        """Return why an admitted call must end, or "".
+
+        A stream outlasts its token's expiry and its key, but only until the next version. Whoever has stolen a key can
+        name future versions.
+        """
         try:
             claims = json.loads(jws.extract_compact(header.partition(" ")[2].encode()).payload)
             if self._revocations and self._revocations.refuses(claims):
                 return _REVOKED
+            if is_new_version and any(str(name).startswith(self._own_names) for name in _list_audiences(claims)):
+                self._find_grant(header)
             return ""
+        except Refused:
+            return _REVOKED
         except (JoseError, ValueError, TypeError, AttributeError, RecursionError):
             # Probes and inbound webhooks are admitted with any header.
             return ""
@@ -137,6 +149,12 @@ class TokenVerifier:
 
     def _use(self, keys: TokenKeys) -> None:
         self._keys = keys
+        self._accepted = self._audiences.list_accepted()
+        self._claims = jwt.JWTClaimsRegistry(
+            leeway=CLOCK_TOLERANCE_SECONDS,
+            aud={"essential": True, "values": [name + suffix for name, suffix in product(self._accepted, _SUFFIXES)]},
+            exp={"essential": True},
+        )
         # The tokens that were accepted with these keys.
         self._grants: dict[str, _Grant] = {}
 
@@ -160,14 +178,12 @@ class TokenVerifier:
             raise _refusal(_NOT_SIGNED) from None
 
     def _read_grant(self, claims: dict[str, Any]) -> _Grant:
-        audiences = claims["aud"]
-        if not isinstance(audiences, list):
-            audiences = [audiences]
+        audiences = _list_audiences(claims)
         scopes = set(str(claims.get("scope", "")).split()) - {Scope.CREDENTIAL}
-        opens_all = any(audience in audiences for audience in self._audiences)
+        opens_all = any(audience in audiences for audience in self._accepted)
         if opens_all:
             scopes = set(map(str, Scope))
-        elif any(audience + SCOPED_SUFFIX in audiences for audience in self._audiences):
+        elif any(audience + SCOPED_SUFFIX in audiences for audience in self._accepted):
             scopes.add(Scope.CREDENTIAL.value)
             # A credential has no tasks of its own, so one scope stands for both.
             if Scope.MANAGE_TASKS in scopes:
@@ -180,6 +196,11 @@ class TokenVerifier:
         if len(self._grants) >= MAX_CACHED_TOKENS:
             del self._grants[next(iter(self._grants))]
         self._grants[token] = grant
+
+
+def _list_audiences(claims: dict[str, Any]) -> list[Any]:
+    audiences = claims.get("aud")
+    return audiences if isinstance(audiences, list) else [audiences]
 
 
 def _refusal(message: str) -> Refused:

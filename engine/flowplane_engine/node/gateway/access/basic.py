@@ -53,9 +53,10 @@ class BasicAccess:
             return FileResponder(respond, _MAX_BODY_BYTES, self._unchecked_bodies)
         return respond
 
-    def explain_revocation(self, header: str) -> str:
+    def explain_revocation(self, header: str, *, is_new_version: bool = False) -> str:
         """Return why the admitted calls with this header must end, or "". The header may have any scheme."""
-        return max(map(self._verifier.explain_revocation, set(self._in_use.get(header, [header]))))
+        explain = partial(self._verifier.explain_revocation, is_new_version=is_new_version)
+        return max(map(explain, set(self._in_use.get(header, [header]))))
 
     async def _respond(self, head: HttpHead, credentials: str, body: bytes) -> HttpResponse:
         try:

@@ -2,11 +2,15 @@
 
 A revocation's number is its time in milliseconds, and grows within a cluster. A token's claim `rev` is the number of
 its credential's or secret's last revocation, so a later token passes however close the two are in time.
+
+The subject `version-N` revokes all tokens below that version. Releases 1.7 and 1.8 keep and share it without effect.
 """
 
 from __future__ import annotations
 
+import hashlib
 import logging
+import re
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -21,6 +25,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 MAX_REVOCATIONS: Final = 1000
+_VERSION: Final = re.compile("version-([1-9][0-9]{0,17})")
 
 
 class _Stored(msgspec.Struct):
@@ -31,7 +36,13 @@ class _Stored(msgspec.Struct):
 
 
 class Revocations:
-    """A node's revocations, which no update can take back. `revision` counts the updates in this process."""
+    """A node's revocations, which no update can take back.
+
+    Attributes:
+        revision: counts the updates in this process.
+        below_version: all tokens of an earlier version are revoked; 0 if access was never revoked.
+        fingerprint: equal on nodes that have the same revocations.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / "revocations"
@@ -44,6 +55,8 @@ class Revocations:
         except (OSError, msgspec.MsgspecError, UnicodeError):
             # The control plane sees `through`, and sends the revocations again.
             logger.error("revocations_unreadable")
+        self.below_version = self._find_version()
+        self.fingerprint = self._compute_fingerprint()
 
     @property
     def through(self) -> int:
@@ -82,11 +95,23 @@ class Revocations:
         self.revision += 1
         for subject, number in numbers.items():
             stored.numbers[subject] = max(number, stored.numbers.get(subject, 0))
-        for subject in sorted(stored.numbers, key=stored.numbers.__getitem__)[:-MAX_REVOCATIONS]:
+        self.below_version = self._find_version()
+        # Sender keys and links have no time of issue, so `dropped` cannot stand for the version.
+        droppable = [subject for subject in sorted(stored.numbers) if subject != f"version-{self.below_version}"]
+        for subject in sorted(droppable, key=stored.numbers.__getitem__)[:-MAX_REVOCATIONS]:
             # A number from a clock that was ahead must not refuse the tokens of the future.
             stored.dropped = max(stored.dropped, min(stored.numbers.pop(subject), read_wall_ms()))
+        self.fingerprint = self._compute_fingerprint()
         written = stored
         if after <= stored.through:
             written = msgspec.structs.replace(stored, through=through)
         write_durably(self._file, msgspec.json.encode(written))
         self._stored = written
+
+    def _find_version(self) -> int:
+        matches = map(_VERSION.fullmatch, self._stored.numbers)
+        return max((int(match[1]) for match in matches if match), default=0)
+
+    def _compute_fingerprint(self) -> bytes:
+        content = self._stored.dropped, sorted(self._stored.numbers.items())
+        return hashlib.sha256(msgspec.json.encode(content)).digest()
