@@ -19,6 +19,8 @@ class LossKind(StrEnum):
     CASES = "cases"
     # Records of a log that the view has not read, which leave a gap.
     RECORDS = "records"
+    # A log that has lost an unknown number of records.
+    LOG_ENDS = "log_ends"
 
 
 class LossCause(StrEnum):
@@ -28,6 +30,7 @@ class LossCause(StrEnum):
     DISK_SHORTAGE = "disk_shortage"
     LOG_TRUNCATED = "log_truncated"
     DAMAGE = "damage"
+    LOST_DATA = "lost_data"
 
 
 class Loss(msgspec.Struct, frozen=True):

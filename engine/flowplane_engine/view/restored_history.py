@@ -84,7 +84,7 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
                 cause = LossCause.DAMAGE
             else:
                 cause = LossCause.DISK_SHORTAGE
-            LossCounter(database, cause, progress.now).add(LossKind.RECORDS, lost_records)
+            LossCounter(database, cause, progress.now).add_records(0, lost_records)
         # The log of a partition that was not added yet begins again.
         database.execute("DELETE FROM partitions WHERE id > ?", (max(plan.partitions, default=0),))
         try:

@@ -21,11 +21,16 @@ _KINDS = {
     "records": "log record",
 }
 _SIZE_LIMIT = "size_limit"
+_LOST_DATA = "lost_data"
+_UNCOUNTED = "an unknown number of changes"
+# A log that continues after a loss skips twice this many positions or more, which release 1.8.0 counts as records.
+_MAX_RECORDS = 5 * 10**9
 _CAUSES = {
     _SIZE_LIMIT: "The history has reached its share of the disk: choose a larger size, or a shorter retention.",
     "disk_shortage": "The disk was nearly full, and the oldest entries made room.",
     "log_truncated": "The log could not be kept until the history had read it, which has left a gap.",
     "damage": "The history or the log was damaged.",
+    _LOST_DATA: "The cluster has continued without data that its nodes had lost, which has left a gap.",
 }
 _PAUSED = (
     "The history is paused because the disk is nearly full. It keeps what it has, and resumes when there is space."
@@ -46,7 +51,7 @@ def read_history(status: Mapping[str, Any]) -> tuple[HistoryState, str]:
         return (HistoryState.LOST, _DROPPED) if is_paused and is_active else (HistoryState.UNKNOWN, "")
     if not isinstance(status["history_losses"], list):
         return HistoryState.UNKNOWN, ""
-    losses = [loss for loss in status["history_losses"] if _is_loss(loss)]
+    losses = [_correct_cause(loss) for loss in status["history_losses"] if _is_loss(loss)]
     if not losses:
         return (HistoryState.PAUSED, _PAUSED) if is_paused else (HistoryState.KEPT, "")
     message = _describe(losses)
@@ -66,10 +71,25 @@ def read_damaged_backups(status: Mapping[str, Any]) -> tuple[tuple[int, int], ..
 def _describe(losses: list[dict[str, Any]]) -> str:
     counts: Counter[str] = Counter()
     for loss in losses:
-        counts[_KINDS.get(str(loss.get("kind")), "other item")] += loss["count"]
-    listed = ", ".join(f"{count:,} {noun}{'' if count == 1 else 's'}" for noun, count in counts.items())
+        if _is_counted(loss):
+            counts[_KINDS.get(str(loss.get("kind")), "other item")] += loss["count"]
+    amounts = [f"{count:,} {noun}{'' if count == 1 else 's'}" for noun, count in counts.items()]
+    if not all(map(_is_counted, losses)):
+        amounts.append(_UNCOUNTED)
+    listed = ", ".join(amounts)
     causes = (text for cause, text in _CAUSES.items() if any(loss.get("cause") == cause for loss in losses))
     return " ".join((f"In the last 7 days, history was lost before the end of its retention: {listed}.", *causes))
+
+
+def _correct_cause(loss: dict[str, Any]) -> dict[str, Any]:
+    if loss.get("cause") == "log_truncated" and not _is_counted(loss):
+        return loss | {"cause": _LOST_DATA}
+    return loss
+
+
+def _is_counted(loss: dict[str, Any]) -> bool:
+    has_skipped_positions = loss.get("kind") == "records" and loss["count"] > _MAX_RECORDS
+    return loss.get("cause") != _LOST_DATA and not has_skipped_positions
 
 
 def _is_loss(loss: object) -> bool:

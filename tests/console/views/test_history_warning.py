@@ -64,3 +64,10 @@ def test_what_an_earlier_release_has_dropped_is_remembered_for_a_week(alice, fak
 def test_no_text_of_a_node_is_passed_on():
     _, message = read_history({"history_losses": [loss("canary", "canary"), loss("damage", count="canary"), "canary"]})
     assert ("1,200 other items" in message, "canary" in message) == (True, False)
+
+
+@pytest.mark.parametrize("reported", [("lost_data", "log_ends", 3), ("log_truncated", "records", 6 * 10**10)])
+def test_continuing_without_lost_data_is_named_as_the_cause_without_a_number(reported):
+    _, message = read_history({"history_losses": [loss(*reported)]})
+
+    assert "retention: an unknown number of changes. The cluster has continued without data" in message

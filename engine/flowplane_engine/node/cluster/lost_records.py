@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.tables.snapshot_rows import Tables, read_tables
+from flowplane_engine.storage.continuation import SKIPPED_POSITIONS
 from flowplane_engine.storage.log.errors import LogUnavailable
 from flowplane_engine.storage.salvage import count_lost_keys
 from flowplane_engine.support.redaction import describe_failure
@@ -24,8 +25,6 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _CHECK_SECONDS: Final = 0.5
-# A salvaged log continues this far on, so that no node, even one that is down now, takes its own state for the new one.
-_SKIPPED_POSITIONS: Final = 1_000_000
 
 
 class KeptState:
@@ -88,7 +87,8 @@ class KeptState:
             known = max(highest_position, await self._log.find_end())
             assert self._state is not None
             state = partial(_skip_lost_numbers, self._state, count_lost_keys(known - self.position), own_cell)
-            position = known + _SKIPPED_POSITIONS
+            # No node, even one that is down now, may take its own state for the new one.
+            position = known + SKIPPED_POSITIONS
             # First the snapshot: if the node dies now, it finds the log too short again, and keeps this state.
             self._snapshots.save(position, state)
             self.position = position

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
-from flowplane_engine.protocol.losses import LossCause, LossKind
+from flowplane_engine.protocol.losses import LossCause
 from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.client import LogClient, RequestFailed, make_tls_context
 from flowplane_engine.storage.log.server import USER
@@ -213,7 +213,7 @@ class Follower:
         except OtherLog:
             logger.warning("view_rebuilt reason=other_log")
             self._is_other_log = True
-            self._count_losses(LossCause.DAMAGE).add(LossKind.RECORDS, sum(self.positions.values()))
+            self._count_losses(LossCause.DAMAGE).add_records(0, sum(self.positions.values()))
             self._cause_if_empty = None
             self._begin_again()
         else:
@@ -355,7 +355,7 @@ class Follower:
             cause = LossCause.DAMAGE
         # Below 0, an interrupted attempt has counted the records already.
         if cause and stored >= 0:
-            self._count_losses(cause).add(LossKind.RECORDS, position - stored)
+            self._count_losses(cause).add_records(stored, position)
         try:
             is_restored = await self._restore(self._projections[partition], state, position)
         except OtherLog:

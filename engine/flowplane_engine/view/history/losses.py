@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.losses import Loss, LossCause, LossKind
+from flowplane_engine.storage.continuation import SKIPPED_POSITIONS
 from flowplane_engine.support.times import DAY
 
 if TYPE_CHECKING:
@@ -32,6 +33,14 @@ class LossCounter:
         if count > 0:
             row = {"day": self._now // DAY, "kind": kind, "cause": self._cause, "count": count, "now": self._now}
             self._database.execute(_ADD, row)
+
+    def add_records(self, after: int, through: int) -> None:
+        """Count the records between two positions. A log that continues after a loss skips positions without any."""
+        distance = max(through - after, 0)
+        if after and distance > SKIPPED_POSITIONS // 2:
+            LossCounter(self._database, LossCause.LOST_DATA, self._now).add(LossKind.LOG_ENDS, 1)
+        else:
+            self.add(LossKind.RECORDS, distance % SKIPPED_POSITIONS)
 
 
 def list_losses(database: sqlite3.Connection, now: int) -> tuple[Loss, ...]:

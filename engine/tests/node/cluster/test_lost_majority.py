@@ -78,6 +78,8 @@ def test_an_outdated_survivor_continues_only_after_a_decision(tmp_path):
             )
         changes = json.loads(survivor.request("/changes")[1])["items"]
         assert [entry["operation"] for entry in changes] == ["continue_after_loss"]
+        losses = cluster.wait_until(lambda: cluster.nodes[survivor.status()["view_node"]].status()["history_losses"])
+        assert [(it["kind"], it["cause"], it["count"]) for it in losses] == [("log_ends", "lost_data", 2)]
 
 
 def test_nodes_that_require_no_data_refuse_too_and_a_disk_that_comes_back_loses_nothing(tmp_path):
