@@ -66,3 +66,10 @@ def test_an_empty_standby_asks_for_a_copy_instead_of_reading_a_long_log(is_activ
     with closing(open_database(":memory:")) as database:
         asyncio.run((follower := Follower(database, progress))._try_to_reach(progress))
     assert follower.needs_copy == copies
+
+
+@pytest.mark.parametrize(("is_restoring", "seconds", "founder"), [(True, 60, 2), (True, 1, None), (False, 60, None)])
+def test_a_majority_with_restored_history_waits_only_a_while_for_the_last_node(is_restoring, seconds, founder):
+    views = [view(0, has_files=True, is_restoring=is_restoring, term=term) for term in (1, 2)]
+
+    assert elect(DOWN, *views).choose_founder(seconds) == founder

@@ -107,8 +107,7 @@ class Archive:
 
     def append(self, number: int | None, *, writes_point: bool) -> None:
         """Add the folder's files to the chain that its manifest names, and store that as a backup or restore point."""
-        if number is not None and self._read_manifest(self._keys.backup(number) + MANIFEST) is not None:
-            raise TransferFailed(Reason.NUMBER_TAKEN)
+        self._check_number(number)
         manifest = Manifest.read(self._folder)
         chain = manifest.archive
         assert chain is not None
@@ -121,6 +120,8 @@ class Archive:
             chain.size += size
         # Manifests come last, so that they refer only to what is there.
         self._check_owner()
+        # This node may have been silent for so long that another one has written the backup.
+        self._check_number(number)
         if writes_point:
             self._bucket.write(self._keys.point(manifest.taken_at, chain.name), manifest.encode())
         if number is not None:
@@ -137,6 +138,10 @@ class Archive:
         """Copy the erasures into the folder, if the store has any."""
         if erasures := self._bucket.read(self._keys.erasures(self._cell), _MAX_ERASURES_BYTES):
             (self._folder / ERASURES_FILE).write_bytes(erasures)
+
+    def _check_number(self, number: int | None) -> None:
+        if number is not None and self._read_manifest(self._keys.backup(number) + MANIFEST) is not None:
+            raise TransferFailed(Reason.NUMBER_TAKEN)
 
     def _check_owner(self) -> None:
         """Fail if this engine has been replaced, because its restore points would mix with those of its successor."""

@@ -139,7 +139,7 @@ class Archiver:
         return self._node.first_replica.partition.is_leading and not self._node.is_held
 
     async def _run(self) -> None:
-        while not self._node.is_ready or self._node.find_leader(self._node.first_replica.id) is None:
+        while not self._node.has_current_state or self._node.find_leader(self._node.first_replica.id) is None:
             await asyncio.sleep(_READY_POLL_SECONDS)
         while True:
             # A new leader does not know how old the last restore point is, and a move's target has none.
@@ -181,7 +181,7 @@ class Archiver:
         """Count the running work at each multiple of the interval, even while an upload takes several intervals."""
         while True:
             time = await self._wait_for_interval()
-            if self._is_responsible and self._node.is_ready:
+            if self._is_responsible and self._node.has_current_state:
                 self._count(time)
 
     async def _wait_for_interval(self) -> int:

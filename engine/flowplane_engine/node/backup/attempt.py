@@ -183,6 +183,7 @@ class OwnAttempt:
     async def find_ends(self, time: int, *, at_one_moment: bool) -> LogEnds:
         """See `BackupAttempt`."""
         node = self._node
+        await node.confirm_ends()
         if at_one_moment:
             self._archive.count(time)
             positions = await node.find_ends()

@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.node.cluster.admission import Admission
 from flowplane_engine.node.cluster.connection import ClusterConnection
 from flowplane_engine.node.cluster.identity import ClusterIdentity
+from flowplane_engine.node.cluster.log_leaders import find_agreed_leaders
 from flowplane_engine.node.cluster.log_server import ClusterLogServer
 from flowplane_engine.storage.conversion import Conversion
+from flowplane_engine.storage.log.client import LogClient, RequestFailed
+from flowplane_engine.storage.log.server import SYSTEM_USER
 from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
@@ -81,6 +84,17 @@ class LogLink:
             finally:
                 await cancel_all(tasks)
             data.lacks_log = True
+
+    async def confirm_ends(self, logs: Sequence[ReplicatedLog]) -> None:
+        """See `Node`."""
+        access = self.connection.access
+        if access is None:
+            raise RequestFailed("not connected")
+        async with LogClient() as observer:
+            await observer.connect(access.address, SYSTEM_USER, self._identity.password, self._identity.tls)
+            leaders = await find_agreed_leaders(observer, self._folder.layout, [log.partition for log in logs])
+        for log in logs:
+            await log.confirm_end(leaders[log.partition])
 
     async def close(self) -> None:
         """Disconnect, and stop the server."""

@@ -7,7 +7,7 @@ import logging
 import socket
 import time
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.option_values import is_ip_address
 from flowplane_engine.storage.log.client import LogClient, RequestFailed
@@ -67,7 +67,7 @@ class ClusterLogServer(LogServer):
 
     def __init__(self, folder: DataFolder, settings: ClusterSettings, identity: ClusterIdentity) -> None:
         node_id = folder.layout.node_id
-        super().__init__(folder.log, f"log-{node_id}")
+        super().__init__(folder.log, name_server(node_id))
         own = settings.log_servers[node_id]
         if is_ip_address(own.host):
             self.address = own
@@ -182,19 +182,26 @@ class ClusterLogServer(LogServer):
         A server drops damaged records and still counts as current. While it leads, a replay may find those records
         nowhere.
         """
-        wanted = {"server_name": self.name, "accounts": True, "streams": True}
-        accounts = (await observer.request("$SYS.REQ.SERVER.PING.JSZ", wanted))["data"].get("account_details", ())
-        states = {}
-        for account in accounts:
-            for stream in account.get("stream_detail", ()):
-                states[stream["name"]] = stream["state"]
+        streams = await describe_own_streams(observer, self.name)
         for log in logs:
-            state = states.get(stream_name(log.partition), {})
+            state = streams.get(stream_name(log.partition), {}).get("state", {})
             if not state.get("num_deleted"):
                 self.holes.pop(log.partition, None)
             elif log.partition not in self.holes:
                 logger.error("log_replica_damaged partition=%d records=%d", log.partition, state["num_deleted"])
                 self.holes[log.partition] = state["last_seq"]
+
+
+def name_server(node_id: int) -> str:
+    """Return the name by which the other log servers know a node's."""
+    return f"log-{node_id}"
+
+
+async def describe_own_streams(observer: LogClient, server: str) -> dict[str, dict[str, Any]]:
+    """Return what one server knows of each stream, whether or not it leads it. Raises `RequestFailed`."""
+    wanted = {"server_name": server, "accounts": True, "streams": True}
+    accounts = (await observer.request("$SYS.REQ.SERVER.PING.JSZ", wanted))["data"].get("account_details", ())
+    return {stream["name"]: stream for account in accounts for stream in account.get("stream_detail", ())}
 
 
 def _check_available(address: Address) -> None:

@@ -116,8 +116,12 @@ class ClusterNode(Node):
     @property
     def is_ready(self) -> bool:
         """See `Node`. Its log server must have caught up too, so that the next node of a rolling restart may stop."""
-        has_caught_up = all(replica.is_current for replica in self.replicas.values())
-        return has_caught_up and self._is_settled and (self._server is None or self._server.is_current)
+        return self.has_current_state and (self._server is None or self._server.is_current)
+
+    @property
+    def has_current_state(self) -> bool:
+        """See `Node`."""
+        return all(replica.is_current for replica in self.replicas.values()) and self._is_settled
 
     @property
     def is_cut_off(self) -> bool:
@@ -239,6 +243,10 @@ class ClusterNode(Node):
     async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
         """See `Node`."""
         return await self._calls.request(peer, _ACCESS_TOPIC, content, seconds)
+
+    async def confirm_ends(self) -> None:
+        """See `Node`."""
+        await self._link.confirm_ends([replica.log for replica in self.replicas.values()])
 
     async def find_ends(self) -> dict[int, int]:
         """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.

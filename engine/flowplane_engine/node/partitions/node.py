@@ -135,6 +135,11 @@ class Node(ABC):
         """Whether this node has caught up with every partition, and can answer clients."""
 
     @property
+    def has_current_state(self) -> bool:
+        """Like `is_ready`, but also true for a node that works through another node's log server."""
+        return self.is_ready
+
+    @property
     def is_cut_off(self) -> bool:
         """Whether this node reaches none of the logs, while other nodes might."""
         return False
@@ -216,7 +221,7 @@ class Node(ABC):
     async def connect_for_view(self, *, writes: bool = False) -> LogClient:
         """Return that connection if the view's streams may be used now. Raises `RequestFailed`."""
         # Until a single node is ready, it may put back its log's safety copy. A cluster needs only a majority.
-        self._was_ready = self.is_ready or (self._was_ready and self.layout.is_cluster)
+        self._was_ready = self.has_current_state or (self._was_ready and self.layout.is_cluster)
         if not self._was_ready:
             raise RequestFailed("the node is not ready")
         # After a failed write, a log server never writes again.
@@ -294,6 +299,14 @@ class Node(ABC):
         """
         return {replica.id: await self._take_snapshot(replica) for replica in self.replicas.values()}
 
+    async def confirm_ends(self) -> None:
+        """Make sure that the ends found from now on cover all that was acknowledged, even if this node is cut off.
+
+        Raises:
+            LogUnavailable, RequestFailed: no majority of the log servers has confirmed them.
+        """
+        return
+
     async def find_ends(self) -> dict[int, int]:
         """Return the positions at which all logs ended at one moment during this call.
 
@@ -319,7 +332,8 @@ class Node(ABC):
         requested = None
         # A snapshot starts with a batch, and only after the snapshot in progress has finished.
         while requested is None or not requested.done():
-            if self.state != "serving":
+            is_blocked = self.is_cut_off or self.capacity.shortage is Shortage.DISK_FULL
+            if is_blocked or self.state == "stopping" or not self.has_current_state:
                 raise Unavailable("The node is not accepting commands.")
             requested = requested or replica.snapshotting.request()
             replica.request_snapshot_check()

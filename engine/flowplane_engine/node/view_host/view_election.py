@@ -33,6 +33,7 @@ class Election:
         self.views = {node_id: report for node_id, report in reports.items() if report and node_id < layout.replicas}
         self.has_earlier_view = EARLIER_VIEW_NODE in reports and reports[EARLIER_VIEW_NODE] is None
         self._is_complete = all(node_id in reports for node_id in range(layout.replicas))
+        self._majority = layout.majority
         self.is_mixed = None in reports.values()
 
     @property
@@ -50,9 +51,15 @@ class Election:
             return 0
         return max((view.generation for view in self.views.values()), default=0)
 
-    def choose_founder(self) -> int | None:
-        """Return the node whose files begin a generation. All nodes must run, because any may have the best files."""
-        if self.generation or self.has_earlier_view or not self._is_complete:
+    def choose_founder(self, vacant_seconds: float = 0) -> int | None:
+        """Return the node whose files begin a generation.
+
+        All nodes must run, because any may have the best files. But a restore or its rollback gives each node the whole
+        history, so a majority that has it waits only for a while.
+        """
+        has_history = sum(view.is_restoring for view in self.views.values()) >= self._majority
+        may_begin = self._is_complete or (has_history and vacant_seconds >= _PATIENCE_SECONDS)
+        if self.generation or self.has_earlier_view or not may_begin:
             return None
         ranks = {node_id: (view.has_files, view.term, -node_id) for node_id, view in self._list_candidates().items()}
         return max(ranks, key=ranks.__getitem__, default=None)

@@ -224,7 +224,7 @@ class ViewKeeper:
         if own.number and own.number != election.generation:
             child.stop()
             self._store(replace(own, number=0))
-        elif election.choose_founder() == self._node.layout.node_id:
+        elif election.choose_founder(time.monotonic() - self._vacant_since) == self._node.layout.node_id:
             self._store(replace(own, number=read_wall_ms(), folder=own.folder or str(self._data.resolve())))
         elif not own.number and not self._has_files and not self._is_needed:
             for peer in election.views.values():

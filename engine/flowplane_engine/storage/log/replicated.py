@@ -54,6 +54,8 @@ class ReplicatedLog(Log):
         self.on_use: Callable[[], None] = lambda: None
         self._last_record = last_record
         self._replicas = replicas
+        self._leader = ""
+        self._confirmed_end = 0
         self._read_bytes = _READ_BYTES
 
     @property
@@ -85,14 +87,22 @@ class ReplicatedLog(Log):
         if not group.get("leader"):
             raise LogUnavailable("the log servers have no leader")
         self.end = stream["state"]["last_seq"]
+        self._leader = group["leader"]
         followers = group.get("replicas", ())
         self.current_servers = {group["leader"], *(it["name"] for it in followers if it["current"])}
         self.missing_servers = {it["name"] for it in followers if _is_missing(it)}
 
+    async def confirm_end(self, leader: str) -> None:
+        """Take the end from the server that a majority have just named as their leader. Raises `LogUnavailable`."""
+        await self.refresh()
+        if self.end is None or self._leader != leader:
+            raise LogUnavailable("the log servers are changing their leader")
+        self._confirmed_end = self.end
+
     async def find_end(self) -> int:
         """Return a position that covers every acknowledged record. Raises `LogUnavailable`."""
         await self.refresh()
-        return max(self.end or 0, self.last_position)
+        return max(self.end or 0, self.last_position, self._confirmed_end)
 
     async def wait_for_acknowledged(self) -> None:
         """See `Log`. This writes nothing, and waits for as long as the log servers cannot tell."""

@@ -57,6 +57,8 @@ class CellPart(OwnAttempt):
                 # A count that was taken at that very time is more exact.
                 if all(counts.at != step.time for counts in self._archive.counts):
                     self._archive.count(step.time)
+                # Every release sends this step just before it asks for the ends.
+                await self._node.confirm_ends()
             case steps.PauseAppends():
                 self._end_pause()
                 if step.is_paused:
