@@ -94,6 +94,9 @@ class DataFolder:
         self.check_layout()
         self.layout = self.layout.with_at_least(Layout.read(self.path).partitions)
         self.last_records = open_last_records(self.path / "position", self.layout.partition_ids)
+        # The other nodes would believe such a position, and stop because the log seems to have lost records.
+        if self.layout.is_cluster and any(record.is_damaged for record in self.last_records.values()):
+            raise CannotRun(Problem.DATA_DAMAGED, f"{self.path / 'position'} is damaged.")
 
     def check_layout(self) -> None:
         """Raise `CannotRun` if the folder has data of another layout."""

@@ -10,6 +10,7 @@ import json
 import re
 import shutil
 import tempfile
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -22,6 +23,7 @@ from flowplane_engine.storage.layout import LAYOUT_FILE
 from flowplane_engine.storage.snapshots import PAGES
 from flowplane_engine.storage.usage import INHERITED_FILE, HourlyCounts, read_inherited
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.file_errors import list_folder
 from flowplane_engine.support.files import rename_durably, sync, sync_tree, write_durably
 
 _ORIGIN: Final = "origin.json"
@@ -35,6 +37,8 @@ RESTORED_HISTORY: Final = "history"
 FREEZE_FILE: Final = "seal.json"
 # Marks restored data until all other cells have been seen with theirs.
 AWAITS_CELLS: Final = "awaits-cells"
+# Tells the next start that the running node has found damage.
+DAMAGE_FOUND: Final = "damage-found"
 # What one version consists of.
 _ENTRIES: Final = (
     _ORIGIN,
@@ -51,6 +55,7 @@ _ENTRIES: Final = (
     INHERITED_FILE,
     FREEZE_FILE,
     AWAITS_CELLS,
+    DAMAGE_FOUND,
     RESTORED_SETTINGS,
     RESTORED_ERASURES,
     RESTORED_HISTORY,
@@ -128,12 +133,14 @@ class DataVersions:
 
     Attributes:
         fetched: where a backup waits for the start that restores it.
+        damaged: where a replica's damaged data waits until the node has copied that of the others.
     """
 
     def __init__(self, path: Path) -> None:
         self.fetched = path / "fetched"
         self._path = path
         self._previous = path / "previous"
+        self.damaged = self._previous / "damaged"
         self._scratch = path / "unfinished"
         self._moves = path / "moves.json"
 
@@ -224,6 +231,27 @@ class DataVersions:
             self._keep_history()
         move_current = [] if self.is_empty else [(".", str(self._next_previous().relative_to(self._path)))]
         self._move([*move_current, (f"{folder.parent.name}/{folder.name}", ".")])
+
+    def measure(self) -> int:
+        """Return the bytes of the current data's log and snapshots."""
+        size = 0
+        for file in (*self._path.glob("log/**/*"), *self._path.glob("snapshots/**/*")):
+            with suppress(FileNotFoundError):
+                size += file.stat().st_size
+        return size
+
+    def replace_damaged(self, origin: Origin) -> None:
+        """Move the current data to `damaged`, and begin with empty data on its timeline."""
+        empty = self.make_scratch_folder()
+        origin.write(empty)
+        sync(empty.parent)
+        self._previous.mkdir(mode=0o700, exist_ok=True)
+        self._move([(".", str(self.damaged.relative_to(self._path))), (str(empty.relative_to(self._path)), ".")])
+
+    def delete_damaged(self) -> None:
+        """Delete the damaged data, but no rollback data."""
+        is_alone = list_folder(self._previous) == [self.damaged]
+        self.delete(self._previous if is_alone else self.damaged)
 
     def set_aside(self, path: Path, name: str) -> None:
         """Keep a part of the current data, if it exists, until `delete_previous`. It is no version to go back to."""

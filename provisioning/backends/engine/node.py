@@ -108,6 +108,8 @@ class NodeStatus(StrEnum):
     DISK_FULL = "disk_full"
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
+    DATA_DAMAGED = "data_damaged"
+    REBUILDING = "rebuilding"
     OUT_OF_MEMORY = "out_of_memory"
     LACKS_RESOURCES = "lacks_resources"
     FOLDER_NOT_WRITABLE = "folder_not_writable"
@@ -143,6 +145,7 @@ _ORDINARY_STATUSES = frozenset(
     {
         NodeStatus.SERVING,
         NodeStatus.STARTING,
+        NodeStatus.REBUILDING,
         NodeStatus.AWAITING_BACKUP,
         NodeStatus.STOPPING,
         NodeStatus.LOG_UNAVAILABLE,
@@ -169,6 +172,12 @@ _STATUS_MESSAGES = {
         "The engine's memory is full, so no new work starts and timers wait. See the cluster's alerts, and free memory "
         "or choose a larger size."
     ),
+    NodeStatus.DATA_DAMAGED: with_note(
+        "Its data is damaged. It rebuilds the data by itself once all other replicas serve. If this lasts, an operator "
+        "must act.",
+        "The node's log says what it waits for. Follow the runbook: “A node has lost its data”.",
+    ),
+    NodeStatus.REBUILDING: "Its data was damaged, and it is copying the data of the other nodes.",
     NodeStatus.OUT_OF_MEMORY: "The engine gets too little memory to open its files. It keeps retrying.",
     NodeStatus.LACKS_RESOURCES: with_note(
         "The engine cannot open its files for lack of system resources. It keeps retrying.",

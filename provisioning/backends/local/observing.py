@@ -32,6 +32,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.status import find_report
 from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.operator_notes import with_note
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode
 
 DATA_MISSING = with_note(
@@ -161,8 +162,10 @@ def _observe_exited(
     failure = find_restore_failure(status, desired)
     cause = record.describe_exit(folder)
     was_requested = record.was_exit_requested(folder)
+    can_rebuild = desired.size.replication_factor > 1 and supports(record.release, Feature.REPLICA_REBUILD)
     return _NodeState(
         node,
+        waits_for=NodeStatus.DATA_DAMAGED.message if status == DAMAGED_EXIT and can_rebuild else "",
         last_exit=cause,
         exit=None if was_requested else NodeExit(node.node_id, _run_of(record), cause),
         is_damaged=status == DAMAGED_EXIT,

@@ -70,6 +70,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         replaced_by: see `Node`.
         shares_access: it has `Node.serve_access`.
         may_idle: it needs no heartbeats at the usual rate. Releases before 1.8.0 always do.
+        is_whole: it serves, and knows of no damage or loss. Releases before 1.9.0 never say so.
     """
 
     node_id: int
@@ -98,6 +99,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     data: DataReport = DataReport()
     may_idle: bool = False
     kept_jobs: frozenset[int] = frozenset()
+    is_whole: bool = False
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

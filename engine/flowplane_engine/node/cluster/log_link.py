@@ -10,6 +10,7 @@ from flowplane_engine.node.cluster.connection import ClusterConnection
 from flowplane_engine.node.cluster.identity import ClusterIdentity
 from flowplane_engine.node.cluster.log_leaders import find_agreed_leaders
 from flowplane_engine.node.cluster.log_server import ClusterLogServer
+from flowplane_engine.node.cluster.rebuild_check import RebuildCheck
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.log.client import LogClient, RequestFailed
 from flowplane_engine.storage.log.server import SYSTEM_USER
@@ -95,6 +96,11 @@ class LogLink:
             leaders = await find_agreed_leaders(observer, self._folder.layout, [log.partition for log in logs])
         for log in logs:
             await log.confirm_end(leaders[log.partition])
+
+    async def find_rebuild_obstacle(self) -> str:
+        """See `RebuildCheck`."""
+        check = RebuildCheck(self._addresses, self._folder.layout, self._identity)
+        return await check.find_obstacle(self._folder.last_positions)
 
     async def close(self) -> None:
         """Disconnect, and stop the server."""

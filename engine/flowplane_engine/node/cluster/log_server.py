@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.option_values import is_ip_address
 from flowplane_engine.storage.log.client import LogClient, RequestFailed
+from flowplane_engine.storage.log.damage_reports import DamageReports
 from flowplane_engine.storage.log.errors import LogUnavailable, StorageDisabled
 from flowplane_engine.storage.log.server import SYSTEM_USER, LogServer, check_durability
 from flowplane_engine.storage.log.stream import stream_name
@@ -62,6 +63,7 @@ class ClusterLogServer(LogServer):
     Attributes:
         address: where this node reaches it.
         is_current: it has caught up with every log and keeps up, so another log server may stop.
+        is_damaged: it has given up on a damaged file, and has not caught up since.
         holes: for each log of which this server lacks records, the log's end at the time when that was found.
     """
 
@@ -74,6 +76,8 @@ class ClusterLogServer(LogServer):
         else:
             self.address = replace(own, host="127.0.0.1")
         self.is_current = False
+        self.is_damaged = False
+        self._damage_reports = DamageReports(self.folder / "server.log")
         self._identity = identity
         self.holes: dict[int, int] = {}
         self._next_check = 0.0
@@ -133,6 +137,12 @@ class ClusterLogServer(LogServer):
             except OSError as error:
                 logger.error("log_server_not_started reason=%s", error.strerror)
 
+    def look_for_damage(self) -> None:
+        """Update `is_damaged`."""
+        if not self.is_current and self._damage_reports.has_new() and not self.is_damaged:
+            logger.error("log_server_damaged details=%s", self.folder / "server.log")
+            self.is_damaged = True
+
     def watch_disk(self, *, is_full: bool) -> None:
         """Restart a lagging server when its disk has space again: after a failed write, it never writes again."""
         if is_full:
@@ -174,6 +184,7 @@ class ClusterLogServer(LogServer):
             return
         if has_caught_up and health["data"]["status"] == "ok":
             self.is_current = True
+            self.is_damaged = False
             self._exits = 0
 
     async def _find_holes(self, observer: LogClient, logs: Sequence[ReplicatedLog]) -> None:

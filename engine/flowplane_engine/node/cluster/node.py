@@ -23,6 +23,7 @@ from flowplane_engine.node.cluster.leadership import Leadership
 from flowplane_engine.node.cluster.log_checks import LogChecks
 from flowplane_engine.node.cluster.log_link import LogLink
 from flowplane_engine.node.cluster.log_watch import CHECK_SECONDS
+from flowplane_engine.node.cluster.rebuild_watch import RebuildWatch
 from flowplane_engine.node.cluster.replica import ClusterReplica
 from flowplane_engine.node.cluster.salvage import salvage_logs
 from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
@@ -35,6 +36,7 @@ from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, ViewReport
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.storage.log.errors import LogUnavailable
+from flowplane_engine.storage.rebuilds import Rebuilds, RebuildStatus
 from flowplane_engine.support.clock import EngineClock, read_wall_ms
 from flowplane_engine.support.exit_codes import Problem
 from flowplane_engine.support.idling import Idling
@@ -87,6 +89,7 @@ class ClusterNode(Node):
         self._kept_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
         self._peers = Peers()
+        self._rebuild = RebuildWatch(Rebuilds(folder.path, settings.disk_reserve_bytes), self._link)
         self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
         if self._link.lacks_log:
             self._data.note_missing_log()
@@ -98,10 +101,10 @@ class ClusterNode(Node):
         self._time = CommonTime()
         self._calls = PeerCalls(self._connection, self._token)
         self._copies = SnapshotCopies(replicas, self._peers, self._calls)
+        self._connected_ticks = 0
         self._last_news = self._describe()
         self._leadership = Leadership(layout, [self._last_news])
         self._succession = Succession(layout.node_id, replicas)
-        self._connected_ticks = 0
         self._has_news = asyncio.Event()
         self.freeze.listeners.append(self._has_news.set)
         self._replicas_may_run = asyncio.Event()
@@ -143,6 +146,8 @@ class ClusterNode(Node):
         for replica in self.replicas.values():
             if replica.lack is not None:
                 return replica.lack.code
+        if self._rebuild.has_damage:
+            return Problem.DATA_DAMAGED.code
         if self._server is not None and self._server.has_failed:
             return Problem.LOG_SERVER_FAILED.code
         if any(replica.watch.is_unavailable for replica in self.replicas.values()):
@@ -174,6 +179,10 @@ class ClusterNode(Node):
             declare_route("POST", "/salvage", self._salvage, since="1.1.0"),
             declare_route("POST", "/continue", self._data.decide_to_continue, since="1.8.0"),
         ]
+
+    def describe_rebuild(self) -> RebuildStatus:
+        """See `Node`."""
+        return self._rebuild.describe()
 
     def describe_loss(self) -> dict[str, object] | None:
         """See `Node`."""
@@ -301,7 +310,7 @@ class ClusterNode(Node):
             handlers[_ACCESS_TOPIC] = self.serve_access
         try:
             async with self._calls.serving(handlers), self._connection.subscription(HEARTBEAT_SUBJECT, self._hear):
-                with self._explaining_damage():
+                with self._explaining_damage(), self._rebuild.noting_damage():
                     await self._run_tasks()
         finally:
             await self._link.close()
@@ -310,6 +319,7 @@ class ClusterNode(Node):
         endless = [self._tick(), self._report_news(), self._check_logs(), self._data.run(self.idling)]
         logs = [replica.log for replica in self.replicas.values()]
         endless.append(self._link.run(logs, self._data, self._send_heartbeat))
+        endless.append(self._rebuild.run(lambda: self.is_ready and not self.problem, self.idling))
         replicas = [asyncio.create_task(self._run_replica(replica)) for replica in self.replicas.values()]
         tasks = {*replicas, *map(asyncio.create_task, endless)}
         try:
@@ -336,6 +346,15 @@ class ClusterNode(Node):
     def _is_settled(self) -> bool:
         """Whether this node has listened long enough to know every node that is alive."""
         return self._connected_ticks >= DEAD_TICKS
+
+    @property
+    def _is_whole(self) -> bool:
+        """Whether another node may give up its damaged files for this node's."""
+        if not self.is_ready or self._is_stopping or self._rebuild.is_rebuilding or self._leadership.damaged:
+            return False
+        if self.capacity.shortage is Shortage.DISK_FULL or (self._server is not None and self._server.holes):
+            return False
+        return not any(replica.watch.doubts or replica.watch.is_unavailable for replica in self.replicas.values())
 
     def _read_time(self) -> int | None:
         """Return the cluster's common time, or None if that is not known yet.
@@ -376,6 +395,7 @@ class ClusterNode(Node):
             replaced_by=self.replaced_by,
             shares_access=self.serve_access is not None,
             data=self._data.describe(),
+            is_whole=self._is_whole,
             may_idle=self.idling.is_possible and not self._pauses_appends,
         )
 

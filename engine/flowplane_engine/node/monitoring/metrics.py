@@ -27,6 +27,7 @@ GAUGES = {
     "log_bytes": "Size of the log",
     "unarchived_records": "Records that still have to be archived",
     "unviewed_records": "Records that this node's view has not stored yet",
+    "recent_rebuilds": "Rebuilds of this node's damaged data within the last day",
     "disk_free_bytes": "Free space on the disk of the data",
     "memory_bytes": "Resident memory of the node",
     "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock; negative if behind",
@@ -53,6 +54,7 @@ class _NodeCollector(Collector):
         gauges = [
             ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
             ("archive_failing", "Whether the last attempt to archive failed", bool(self._status["archive_failure"])),
+            ("rebuilding", "Whether this node is replacing its damaged data", self._status["is_rebuilding"]),
             ("log_server_outdated", "Whether the log server is outdated", self._status["is_log_server_outdated"]),
             (
                 "led_partitions",

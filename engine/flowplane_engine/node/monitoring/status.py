@@ -87,11 +87,13 @@ class NodeStatus:
             }
             for replica in node.replicas.values()
         ]
+        rebuild = node.describe_rebuild()
+        is_copying = rebuild.is_rebuilding and node.state == "starting"
         return {
             "version": __version__,
             "format": node.format,
             "state": node.state,
-            "reason": node.problem or node.capacity.shortage or "",
+            "reason": node.problem or node.capacity.shortage or ("rebuilding" if is_copying else ""),
             "is_idle": node.idling.is_on,
             "data_loss": node.describe_loss(),
             "node_id": node.layout.cluster_node_id,
@@ -109,6 +111,7 @@ class NodeStatus:
             "conversion": self._versions.conversion_step,
             "keeps_previous": self._versions.keeps_previous,
             **describe_program(is_used=node.layout.has_log_server),
+            **rebuild._asdict(),
             **self._archiver.describe(),
             **self._view.describe(),
             **self._freeze.describe(),

@@ -26,6 +26,7 @@ from flowplane_engine.node.partitions.view_lag import ViewLag
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogDamaged
+from flowplane_engine.storage.rebuilds import RebuildStatus
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.idling import Idling
@@ -148,6 +149,10 @@ class Node(ABC):
     def may_lack_news(self) -> bool:
         """Whether this node has heard no other for so long that they may have gone on without it."""
         return False
+
+    def describe_rebuild(self) -> RebuildStatus:
+        """Return whether this node replaces damaged files with the other nodes' data."""
+        return RebuildStatus()
 
     def describe_loss(self) -> dict[str, object] | None:
         """Return what is left if a majority of a cluster's log servers have lost their files, or else None."""
@@ -348,7 +353,7 @@ class Node(ABC):
         except LogDamaged as error:
             advice = "Restore a copy of the folder, or use --salvage to keep what can still be read."
             if self.layout.is_cluster:
-                advice = "If the other nodes serve, move the folder aside, and this node copies their data."
+                advice = "Start the node again. If all other nodes serve, it then copies their data."
             message = f"The data in {path} is damaged: {error}. Nothing was deleted. {advice}"
             raise CannotRun(Problem.DATA_DAMAGED, message) from error
         except MemoryError:

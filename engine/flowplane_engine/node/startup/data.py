@@ -14,6 +14,7 @@ from flowplane_engine.storage.continuation import Continuation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.rebuilds import Rebuilds
 from flowplane_engine.storage.replacement import check_not_replaced
 from flowplane_engine.storage.usage import write_inherited
 from flowplane_engine.storage.versions import DataVersions, Origin
@@ -39,33 +40,64 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
         folder.lock()
         check_not_replaced(folder.path, settings.placement)
         versions.recover()
-        # In a cluster the other nodes have the data, and this node copies it.
-        if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
-            message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
-            raise CannotRun(Problem.DATA_DAMAGED, message)
-        if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
-            _forget_unreadable_origin(folder, versions)
-        if versions.is_empty:
-            # The choice is stored, because the option may be lost later, as when a cluster is adopted.
-            are_connectors_off = not settings.runs_connectors and not settings.is_test
+        if settings.layout.is_cluster:
+            _prepare_or_rebuild(folder, versions, settings)
         else:
-            are_connectors_off = versions.current.is_before("1.7.0")
-        if are_connectors_off:
-            write_durably(folder.path / OFF_BY_DEFAULT, b"")
-        if settings.is_new_cell and settings.origin is not None and versions.is_empty:
-            _join_timeline(versions, settings.origin)
-        if settings.origin is not None and not versions.current.is_same_data(settings.origin):
-            _change_data(versions, settings, settings.origin)
-        _undo_unwanted_conversion(folder)
-        if versions.current.release != __version__:
-            _change_release(folder, versions, settings)
-        if settings.is_from_single_node:
-            _convert(folder, versions, settings)
-        folder.open()
-        if (decision := Continuation(folder.path).read_decision()) is not None:
-            from flowplane_engine.node.startup.continuation import prepare_continuation  # noqa: PLC0415
+            _prepare(folder, versions, settings)
 
-            prepare_continuation(folder, versions, settings, decision)
+
+def _prepare_or_rebuild(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    rebuilds = Rebuilds(folder.path, settings.disk_reserve_bytes)
+    damage = None
+    try:
+        _prepare(folder, versions, settings)
+    except CannotRun as error:
+        if error.problem is not Problem.DATA_DAMAGED:
+            raise
+        logger.error("replica_damaged reason=%s", error)
+        damage = error
+    if damage is None and not rebuilds.is_requested:
+        return
+    from flowplane_engine.node.startup.rebuilding import begin_rebuild  # noqa: PLC0415
+
+    obstacle = begin_rebuild(folder, settings, rebuilds)
+    if not obstacle:
+        _prepare(folder, versions, settings)
+    elif damage is not None:
+        raise CannotRun(Problem.DATA_DAMAGED, f"{damage} The node does not rebuild its data now, because {obstacle}.")
+    else:
+        # The others may need whatever this node can still read.
+        rebuilds.withdraw_request()
+
+
+def _prepare(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    # In a cluster the other nodes have the data, and this node copies it.
+    if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
+        message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
+        raise CannotRun(Problem.DATA_DAMAGED, message)
+    if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
+        _forget_unreadable_origin(folder, versions)
+    if versions.is_empty:
+        # The choice is stored, because the option may be lost later, as when a cluster is adopted.
+        are_connectors_off = not settings.runs_connectors and not settings.is_test
+    else:
+        are_connectors_off = versions.current.is_before("1.7.0")
+    if are_connectors_off:
+        write_durably(folder.path / OFF_BY_DEFAULT, b"")
+    if settings.is_new_cell and settings.origin is not None and versions.is_empty:
+        _join_timeline(versions, settings.origin)
+    if settings.origin is not None and not versions.current.is_same_data(settings.origin):
+        _change_data(versions, settings, settings.origin)
+    _undo_unwanted_conversion(folder)
+    if versions.current.release != __version__:
+        _change_release(folder, versions, settings)
+    if settings.is_from_single_node:
+        _convert(folder, versions, settings)
+    folder.open()
+    if (decision := Continuation(folder.path).read_decision()) is not None:
+        from flowplane_engine.node.startup.continuation import prepare_continuation  # noqa: PLC0415
+
+        prepare_continuation(folder, versions, settings, decision)
 
 
 def _join_timeline(versions: DataVersions, origin: Origin) -> None:

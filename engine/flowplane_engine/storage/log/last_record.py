@@ -12,6 +12,8 @@ if TYPE_CHECKING:
 
 # Position and checksum. Release 1.0 reads the first partition's position, and nothing after it.
 _ENTRY: Final = struct.Struct("<qq")
+# No log gets this far, and nearly all random bytes do.
+_MAX_POSITION: Final = 2**48
 
 
 class LastRecord:
@@ -33,6 +35,11 @@ class LastRecord:
     def checksum(self) -> int:
         """The record's checksum; 0 if it is not known."""
         return int(_ENTRY.unpack_from(self._entries, self._offset)[1])
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether no log can have such a record."""
+        return not 0 <= self.position < _MAX_POSITION or not 0 <= self.checksum < 2**32
 
     def advance(self, position: int, checksum: int = 0) -> None:
         """Remember this record, unless a later one is known."""

@@ -89,7 +89,7 @@ class ReplicatedLog(Log):
         self.end = stream["state"]["last_seq"]
         self._leader = group["leader"]
         followers = group.get("replicas", ())
-        self.current_servers = {group["leader"], *(it["name"] for it in followers if it["current"])}
+        self.current_servers = list_current_servers(stream)
         self.missing_servers = {it["name"] for it in followers if _is_missing(it)}
 
     async def confirm_end(self, leader: str) -> None:
@@ -198,6 +198,14 @@ class ReplicatedLog(Log):
                     return messages
             await asyncio.sleep(_READ_PAUSE_SECONDS)
         raise LogUnavailable(f"no log server returns record {position}")
+
+
+def list_current_servers(stream: dict[str, Any]) -> set[str]:
+    """Return the servers that are up to date according to a stream's description. Without a leader, none is."""
+    group = stream.get("cluster", {})
+    if not group.get("leader"):
+        return set()
+    return {group["leader"], *(it["name"] for it in group.get("replicas", ()) if it["current"])}
 
 
 def _is_missing(follower: dict[str, Any]) -> bool:

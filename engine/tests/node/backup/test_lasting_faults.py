@@ -69,6 +69,7 @@ def test_a_late_upload_leaves_the_backup_that_another_node_has_finished(tmp_path
         bucket=BUCKET,
         prefix=prefix.name,
         region="local",
+        is_path_style=True,
         access_key=ACCESS_KEY,
         secret_key=SECRET_KEY,
     )

@@ -3,6 +3,14 @@
 import json
 
 CONTINUING = 16
+KILLED_BEFORE_RENAMING = """
+import os, runpy, sys
+def audit(event, arguments):
+    if event == "os.rename" and {part!r} in str(arguments):
+        os.kill(os.getpid(), 9)
+sys.addaudithook(audit)
+runpy.run_module("flowplane_engine", run_name="__main__")
+"""
 
 
 def take_disks(cluster, *node_ids):

@@ -6,7 +6,13 @@ import signal
 from datetime import UTC, datetime
 
 import pytest
-from tests.node.cluster.lost_disks import ask_to_continue, decide_to_continue, take_disks, wait_for_refusal
+from tests.node.cluster.lost_disks import (
+    KILLED_BEFORE_RENAMING,
+    ask_to_continue,
+    decide_to_continue,
+    take_disks,
+    wait_for_refusal,
+)
 from tests.node.cluster.nodes import Cluster
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
@@ -15,14 +21,6 @@ from tests.view.settings import OPTIONS, change, finish_order, read_files, read_
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
 REQUIRES_DATA = "--require-data", "yes"
-KILLED_BEFORE_RENAMING = """
-import os, runpy, sys
-def audit(event, arguments):
-    if event == "os.rename" and {part!r} in str(arguments):
-        os.kill(os.getpid(), 9)
-sys.addaudithook(audit)
-runpy.run_module("flowplane_engine", run_name="__main__")
-"""
 
 
 def has_started_log_server(node):

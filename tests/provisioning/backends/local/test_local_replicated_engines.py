@@ -1,10 +1,13 @@
 """Real nodes of one local cluster, through the planner: failed changes, rollbacks, damage and lost files."""
 
+import os
 import shutil
+import signal
 import time
 from dataclasses import replace
 from unittest.mock import patch
 
+import psutil
 import pytest
 
 from provisioning import executor, selectors, services
@@ -104,19 +107,34 @@ def test_a_release_that_never_starts_takes_down_one_node_only(harness, cluster, 
     assert [node.release == BROKEN.version for node in failed.nodes].count(True) == 1
 
 
-def test_a_damaged_node_rejoins_once_its_data_is_deleted(harness, cluster, ledger):
+@pytest.mark.parametrize("pattern", ["format", "log/**/_meta_/snapshots/*"])
+def test_a_damaged_node_is_rebuilt_without_a_person(harness, cluster, ledger, pattern):
     suspend(harness, cluster)
-    (harness.node(cluster).data / "format").write_text("?")
+    for file in harness.node(cluster).data.glob(pattern):
+        file.write_text("?" * 100)
 
-    damaged = reach(harness, cluster, lambda observed: observed.available and "damaged" in observed.last_exit)
-    check(harness, cluster, ledger)
-    harness.node(cluster).data.rename(harness.folder(cluster).path / "damaged")
+    damaged = reach(harness, cluster, lambda observed: "damaged" in observed.waits_for)
     reconcile_fully(harness, cluster)
+
+    wait_until(lambda: get_status(harness.node(cluster))["recent_rebuilds"] == 1)
     # The refilled node is now needed for a majority.
     harness.backend.stop(cluster, [1], fencing_token=harness.next_token())
     assert harness.record(cluster, 1).process.wait(120)
 
     assert damaged.damage == ""
+    check(harness, cluster, ledger)
+
+
+def test_frozen_nodes_come_back_after_a_stop(harness, cluster, ledger):
+    alone, group, tree = (psutil.Process(harness.record(cluster, node_id).process.pid) for node_id in range(3))
+    alone.suspend()
+    os.killpg(os.getpgid(group.pid), signal.SIGSTOP)
+    for process in (tree, *tree.children(recursive=True)):
+        process.suspend()
+
+    harness.backend.stop(cluster, cluster.node_ids, fencing_token=harness.next_token())
+
+    assert reconcile_fully(harness, cluster).restarts == 2
     check(harness, cluster, ledger)
 
 
