@@ -196,10 +196,14 @@ class ClusterLogServer(LogServer):
         streams = await describe_own_streams(observer, self.name)
         for log in logs:
             state = streams.get(stream_name(log.partition), {}).get("state", {})
-            if not state.get("num_deleted"):
+            if state.get("first_seq", 0) > log.first_position:
+                # The log may just have been truncated. Otherwise this server has lost its oldest files.
+                await log.refresh()
+            missing = state.get("num_deleted", 0) + max(state.get("first_seq", 0) - log.first_position, 0)
+            if not missing:
                 self.holes.pop(log.partition, None)
             elif log.partition not in self.holes:
-                logger.error("log_replica_damaged partition=%d records=%d", log.partition, state["num_deleted"])
+                logger.error("log_replica_damaged partition=%d records=%d", log.partition, missing)
                 self.holes[log.partition] = state["last_seq"]
 
 

@@ -126,3 +126,18 @@ def test_all_nodes_stop_depending_on_records_that_one_log_server_has_dropped(tmp
 
         cluster.wait_until(lambda: all(node.status()["snapshot_position"] > 70 for node in cluster.nodes.values()))
         assert "log_replica_damaged partition=1" in cluster.nodes[0].errors
+
+
+def test_a_log_server_that_has_lost_its_oldest_records_is_noticed(tmp_path):
+    with Cluster(tmp_path, partitions=1) as cluster:
+        cluster.deploy()
+        for _ in range(10):
+            cluster.create()
+        cluster.nodes[0].stop()
+        cluster.create()
+        for file in cluster.nodes[0].folder.glob("log/**/partition-1/msgs/*.blk"):
+            file.write_bytes(b"Z" * file.stat().st_size)
+
+        cluster.start(0)
+
+        assert "log_replica_damaged partition=1" in cluster.nodes[0].errors
