@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.support.file_errors import ignoring_lost_file
+from flowplane_engine.support.file_errors import read_unless_lost
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -87,8 +88,8 @@ class Mark(msgspec.Struct):
     @classmethod
     def read(cls, data: Path) -> Mark | None:
         """Return a folder's mark, if it has an intact one. Raises `OSError` if its file cannot be read now."""
-        with ignoring_lost_file(msgspec.MsgspecError, UnicodeError):
-            return msgspec.json.decode((data / "replicated").read_bytes(), type=cls)
+        with suppress(msgspec.MsgspecError, UnicodeError):
+            return msgspec.json.decode(read_unless_lost(data / "replicated"), type=cls)
         return None
 
     def write(self, data: Path) -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from enum import IntEnum
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.support.file_errors import ignoring_lost_file
+from flowplane_engine.support.file_errors import read_unless_lost
 from flowplane_engine.support.files import sync, write_durably
 
 if TYPE_CHECKING:
@@ -51,8 +52,8 @@ class Generation(msgspec.Struct):
     @classmethod
     def read(cls, data: Path) -> Generation:
         """Return a folder's generation. Raises `OSError` if its file cannot be read now."""
-        with ignoring_lost_file(msgspec.MsgspecError, UnicodeError):
-            return msgspec.json.decode((data / _FILE).read_bytes(), type=cls)
+        with suppress(msgspec.MsgspecError, UnicodeError):
+            return msgspec.json.decode(read_unless_lost(data / _FILE), type=cls)
         return cls()
 
     def write(self, data: Path) -> None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.storage.disk import FULL_BYTES, DataDisk
 from flowplane_engine.storage.versions import DAMAGE_FOUND, DataVersions
 from flowplane_engine.support.clock import read_wall_ms
-from flowplane_engine.support.file_errors import ignoring_lost_file
+from flowplane_engine.support.file_errors import read_unless_lost
 from flowplane_engine.support.files import write_durably
 from flowplane_engine.support.times import DAY
 
@@ -35,8 +36,8 @@ class Rebuilds:
         self._request = data / DAMAGE_FOUND
         self._times_file = data / "rebuilds"
         self._times: list[int] = []
-        with ignoring_lost_file(ValueError):
-            self._times = [int(time) for time in self._times_file.read_bytes().split()]
+        with suppress(ValueError):
+            self._times = [int(time) for time in read_unless_lost(self._times_file).split()]
 
     @property
     def is_requested(self) -> bool:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.storage.backup_location import parse_owner
 from flowplane_engine.support.exit_codes import CannotRun, Problem
-from flowplane_engine.support.file_errors import ignoring_lost_file
+from flowplane_engine.support.file_errors import read_unless_lost
 from flowplane_engine.support.files import write_durably
 
 if TYPE_CHECKING:
@@ -28,9 +28,8 @@ def mark_replaced(folder: Path, owner: int) -> None:
 
 def check_not_replaced(folder: Path, placement: int | None) -> None:
     """Raise `CannotRun` if the folder has the mark of a higher placement."""
-    with ignoring_lost_file():
-        if placement is not None and (owner := parse_owner((folder / _FILE).read_bytes()) or 0) > placement:
-            raise explain_replacement(owner)
+    if placement is not None and (owner := parse_owner(read_unless_lost(folder / _FILE)) or 0) > placement:
+        raise explain_replacement(owner)
 
 
 def explain_replacement(owner: int) -> CannotRun:

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import errno
 import os
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.exit_codes import Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from pathlib import Path
 
 # File systems report a failed checksum as EBADMSG, and a broken structure as EUCLEAN.
@@ -35,23 +33,24 @@ def find_lack(error: Exception) -> Problem | None:
     return None
 
 
-@contextmanager
-def ignoring_lost_file(*parse_errors: type[Exception]) -> Iterator[None]:
-    """Suppress the errors of a missing or damaged file, but not those after which an intact file would be replaced."""
+def read_unless_lost(file: Path) -> bytes:
+    """Return a file's content, or nothing if it is lost. Other errors are raised, because it may be intact."""
     try:
-        yield
-    except parse_errors:
-        pass
+        return file.read_bytes()
     except OSError as error:
-        if not is_file_lost(error):
-            raise
+        if is_file_lost(error):
+            return b""
+        raise
 
 
 def list_folder(folder: Path) -> list[Path]:
     """Return a folder's entries, or none if it is lost. `Path.glob` would also return none for other errors."""
-    with ignoring_lost_file():
+    try:
         return list(folder.iterdir())
-    return []
+    except OSError as error:
+        if is_file_lost(error):
+            return []
+        raise
 
 
 def check_access(folder: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -16,7 +17,7 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.encryption import Cipher
-from flowplane_engine.support.file_errors import ignoring_lost_file
+from flowplane_engine.support.file_errors import read_unless_lost
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -112,8 +113,8 @@ class ErasureCopy:
 
 
 def _read(file: Path) -> list[Erasure]:
-    with ignoring_lost_file(msgspec.MsgspecError, UnicodeError):
-        return msgspec.json.decode(file.read_bytes(), type=list[Erasure])
+    with suppress(msgspec.MsgspecError, UnicodeError):
+        return msgspec.json.decode(read_unless_lost(file), type=list[Erasure])
     return []
 
 
