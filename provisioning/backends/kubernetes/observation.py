@@ -37,6 +37,7 @@ from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     DesiredCluster,
     Endpoint,
@@ -323,6 +324,8 @@ class Observation:
             return self._status(node_id).message or waiting
         damaged_cells = find_damaged_cells(self._desired.size, self._damaged_nodes)
         if pod.exit_status == DAMAGED_EXIT and cell_of(self._desired.size, node_id) not in damaged_cells:
+            if supports(pod.release, Feature.REPLICA_REBUILD):
+                return NodeStatus.DATA_DAMAGED.message
             advice = with_note("An operator can replace it from the other nodes.", "Delete its claim and pod.")
             return with_view_warning(pod.release, node_id, f"Its data is damaged. {advice}")
         return pod.explain_obstacle() or explain_waiting_pod(self._objects.warnings, pod)

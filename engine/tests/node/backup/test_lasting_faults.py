@@ -98,6 +98,7 @@ def find_last_election(node):
     return max((line.partition(" ")[2] for line in lines if "new stream leader" in line), default="")
 
 
+@pytest.mark.chaos
 @pytest.mark.parametrize("shortage", [("--disk-reserve", str(2**40)), ("--memory-limit", "20")], ids=["disk", "memory"])
 def test_two_nodes_resume_and_back_up_during_a_shortage(tmp_path, prefix, shortage):
     with Cluster(tmp_path, *prefix.options, *WITH_VIEW, partitions=1) as cluster:
@@ -115,6 +116,7 @@ def test_two_nodes_resume_and_back_up_during_a_shortage(tmp_path, prefix, shorta
         assert list_finished(copy) == [finished]
 
 
+@pytest.mark.chaos
 def test_two_nodes_have_their_history_after_a_restore_is_rolled_back(tmp_path, prefix):
     with Cluster(tmp_path, *prefix.options, *WITH_VIEW, partitions=1) as cluster:
         back_up(cluster.nodes[0])

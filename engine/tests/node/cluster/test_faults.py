@@ -73,6 +73,8 @@ def test_a_node_is_not_ready_while_its_log_server_hangs_and_leads_nothing_while_
         cluster.wait_until(lambda: "log_server_lags" in cluster.nodes[2].errors)
         key = cluster.create(node_id=2)
         assert cluster.nodes[2].request("/readyz")[0] == 503
+        # It may lead the first partition, and the archive then needs its snapshots.
+        cluster.wait_until(lambda: cluster.nodes[2].request("/snapshot", "POST")[0] == 200)
     finally:
         server.resume()
 

@@ -118,12 +118,20 @@ def test_the_node_that_the_others_wait_for_is_named() -> None:
     assert observed.waits_for == "Node 1: The engine cannot be scheduled. «For operators: no room.»"
 
 
+@pytest.mark.parametrize(("release", "cure"), [("1.8.0", "An operator can replace it"), ("1.9.0", "It rebuilds")])
+def test_the_cure_for_a_damaged_node_depends_on_its_release(release: str, cure: str) -> None:
+    damaged = single.exited(6, replace(DESIRED, release=replace(DESIRED.release, version=release)))
+
+    observed = observation(workload_of(READY, READY, damaged), SERVING, SERVING).report()
+
+    assert observed.waits_for.startswith(f"Node 2: Its data is damaged. {cure}")
+
+
 def test_only_a_damaged_majority_needs_a_backup() -> None:
     damaged = single.exited(6, DESIRED)
     one = observation(workload_of(READY, READY, damaged), SERVING, SERVING).report()
 
     assert (one.damage, one.available) == ("", True)
-    assert one.waits_for.startswith("Node 2: Its data is damaged. An operator can replace it")
     assert observation(workload_of(READY, damaged, damaged), SERVING).report().damage == DAMAGE_MESSAGE
 
 

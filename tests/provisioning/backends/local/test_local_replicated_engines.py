@@ -113,15 +113,14 @@ def test_a_damaged_node_is_rebuilt_without_a_person(harness, cluster, ledger, pa
     for file in harness.node(cluster).data.glob(pattern):
         file.write_text("?" * 100)
 
-    damaged = reach(harness, cluster, lambda observed: "damaged" in observed.waits_for)
-    reconcile_fully(harness, cluster)
+    rebuilt = reconcile_fully(harness, cluster)
 
     wait_until(lambda: get_status(harness.node(cluster))["recent_rebuilds"] == 1)
     # The refilled node is now needed for a majority.
     harness.backend.stop(cluster, [1], fencing_token=harness.next_token())
     assert harness.record(cluster, 1).process.wait(120)
 
-    assert damaged.damage == ""
+    assert rebuilt.damage == ""
     check(harness, cluster, ledger)
 
 
