@@ -40,6 +40,8 @@ from flowplane_engine.core.flow.evaluations import record_evaluation
 from flowplane_engine.core.flow.job_limits import JobLimits
 from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult, PendingChange
 from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
+from flowplane_engine.core.limits.cell_facts import CellFacts
+from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.migration.migrator import Migrator
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.causes import FROM_CLIENT
@@ -148,9 +150,11 @@ class Engine:
         """How many bytes of variables this engine has emitted."""
         return self._tokens.written_bytes
 
-    def take_over(self, memory_limits: MemoryLimits) -> None:
-        """Begin to lead the partition. The node keeps `memory_limits` up to date."""
-        self._tokens.budgets.take_over(memory_limits)
+    def take_over(self, memory_limits: MemoryLimits, host: Host | None = None, cells: CellFacts | None = None) -> None:
+        """Begin to lead the partition. The node keeps `memory_limits` and `cells` up to date."""
+        self._tokens.host = host or StaticHost()
+        self._tokens.cells = cells or CellFacts()
+        self._tokens.budgets.take_over(memory_limits, self._tokens.host)
 
     def set_tracer(self, tracer: Tracer | None) -> None:
         """Trace the instances that start from now on, or none."""
@@ -417,7 +421,9 @@ class Engine:
         if ends_after:
             for element_id in ends_after:
                 find_element(process, element_id)
-            require_format(self._tokens, CONTROLS_FORMAT, memory_limits.find_common_format(), "Runtime instructions")
+            require_format(
+                self._tokens, CONTROLS_FORMAT, self._tokens.host.find_common_format(), "Runtime instructions"
+            )
         if process.root.start and (settings := process.root.start.camunda7):
             variables = type_submission(settings.fields, variables, {})
         traceparent = self._tokens.choose_traceparent(variables, traceparent)

@@ -36,7 +36,7 @@ def begin_upload(tokens: Tokens, new: Attachment) -> Attachment:
         _check_quota(tokens, 0, new.quota_bytes - earlier.quota_bytes)
     else:
         _check_quota(tokens, 1, new.quota_bytes)
-    require_format(tokens, CONTROLS_FORMAT, tokens.budgets.memory_limits.find_common_format(), "Documents")
+    require_format(tokens, CONTROLS_FORMAT, tokens.host.find_common_format(), "Documents")
     if earlier:
         _delete(tokens, earlier)
     begun = replace(new, key=state.next_key(), created_at=state.now, missing_pieces=len(new.piece_keys))

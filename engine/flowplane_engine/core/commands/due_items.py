@@ -73,7 +73,7 @@ class DueItems:
         """Return when `process` has something to do, or earlier."""
         if (
             self._waits_for_memory
-            or (self._has_kept_messages and not self._tokens.budgets.memory_limits.cells.lacks_subscriptions)
+            or (self._has_kept_messages and not self._tokens.cells.lacks_subscriptions)
             or self._state.signals
             or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
         ):
@@ -92,7 +92,7 @@ class DueItems:
         if self._waits_for_memory and self._tokens.budgets.memory_limits.max_growth is None:
             self._waits_for_memory = False
             state.due.rebuild()
-        if self._has_kept_messages and not self._tokens.budgets.memory_limits.cells.lacks_subscriptions:
+        if self._has_kept_messages and not self._tokens.cells.lacks_subscriptions:
             self._has_kept_messages = False
             state.due.rebuild()
         while self._refused_starts:
@@ -169,7 +169,7 @@ class DueItems:
     def _expire(self, message: Message) -> None:
         if self._messages.expire(message):
             return
-        if self._tokens.budgets.memory_limits.cells.lacks_subscriptions:
+        if self._tokens.cells.lacks_subscriptions:
             self._has_kept_messages = True
         else:
             self._state.due.add(message.expires_at + UNNOTICED_OUTAGE_MS, message.key)
@@ -179,7 +179,7 @@ class DueItems:
             try:
                 # With paging, the instances that a timer starts never fill the memory, and would fill the disk.
                 if self._state.pages.totals.pages:
-                    self._tokens.budgets.memory_limits.check_new_work()
+                    self._tokens.check_new_work()
                 self._tokens.budgets.check_start(wait.owner.element.id)
             except CommandRejected:
                 self._refused_starts.add(wait.key)

@@ -14,7 +14,9 @@ from weakref import WeakValueDictionary
 
 from flowplane_engine.core.flow.variable_changes import VariableChanges
 from flowplane_engine.core.limits.budgets import Budgets
+from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.chains import Chains
+from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.records.causes import FROM_CLIENT, FROM_INPUT
 from flowplane_engine.core.records.events import (
     ElementEntered,
@@ -89,6 +91,8 @@ class Tokens:
 
     def __init__(self, state: State) -> None:
         self.state = state
+        self.host: Host = StaticHost()
+        self.cells = CellFacts()
         self.tracer: Tracer | None = None
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
@@ -187,9 +191,18 @@ class Tokens:
             self._effort += self.contexts.pop().used_share
         return self._effort + self.changes.effort + self._reader.read_bytes / values.BYTES_OF_FULL_EFFORT
 
+    def list_cell_states(self) -> tuple[State, ...]:
+        """Return this partition's state, and the node's replicas of the other partitions of its cell."""
+        return self.state, *self.host.list_states(without=self.state.partition)
+
+    def check_new_work(self) -> None:
+        """Raise `CommandRejected` during a shortage, and while the outboxes for other cells are full."""
+        self.budgets.memory_limits.check_new_work()
+        self.cells.check_outboxes()
+
     def can_use_format(self, needed: int) -> bool:
         """Return whether the data has a format already, or all nodes read it."""
-        return max(self.state.format, self.budgets.memory_limits.find_common_format()) >= needed
+        return max(self.state.format, self.host.find_common_format()) >= needed
 
     # Instances ------------------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -54,6 +55,7 @@ class Budgets:
         self, state: State, raise_incident: Callable[[ElementInstance, IncidentReason, str, Step, int], None]
     ) -> None:
         self.memory_limits = MemoryLimits()
+        self._host: Host = StaticHost()
         self.just_stopped: set[int] = set()
         # By the keys of trees: their own budgets, and the sizes at which the shared budget is checked next.
         self._allowed_bytes: dict[int, int] = {}
@@ -68,9 +70,10 @@ class Budgets:
         self.limits = self.memory_limits.find_limits(self._state.controls)
         self.instance_bytes = self.limits.instance_megabytes * MEGABYTE
 
-    def take_over(self, memory_limits: MemoryLimits) -> None:
+    def take_over(self, memory_limits: MemoryLimits, host: Host) -> None:
         """Begin to lead. A large tree gets a new budget: an earlier release or a person may have allowed its size."""
         self.memory_limits = memory_limits
+        self._host = host
         self.read_limits()
         budget = self.instance_bytes
         state = self._state
@@ -114,7 +117,7 @@ class Budgets:
             return False
         if size <= self._check_at.setdefault(root.key, root.tree_size + _SLACK_BYTES):
             return False
-        states = self._state, *self.memory_limits.list_others()
+        states = self._state, *self._host.list_states(without=self._state.partition)
         large = []
         for state in states:
             large += [tree for tree in state.instances.values() if tree.tree_size > LARGE_BYTES]
@@ -133,7 +136,7 @@ class Budgets:
         if not (self.memory_limits.is_tight and process_ids):
             return
         stopped_bytes = dict.fromkeys(process_ids, 0)
-        for state in (self._state, *self.memory_limits.list_others()):
+        for state in (self._state, *self._host.list_states(without=self._state.partition)):
             for key in state.stopped:
                 root = state.instances[key]
                 if root.element.id in stopped_bytes:

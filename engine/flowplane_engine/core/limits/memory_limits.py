@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.formats import LATEST_FORMAT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
     from flowplane_engine.core.records.requests import Controls
-    from flowplane_engine.core.state.state import State
 
 MEGABYTE: Final = 1024 * 1024
 # While memory is full, a new token or instance counts as this many bytes. Only so many waits can end, whereas new
@@ -52,8 +47,6 @@ class MemoryLimits:
         pause_ms: how long a postponed step waits. Under a clock that can stand still, it must be 0.
         refusal: during a shortage, why new work is rejected.
         max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
-        list_others: returns this node's replicas of the other partitions of its cell.
-        find_common_format: returns the highest data format that all running nodes read.
     """
 
     memory_bytes: int = 0
@@ -61,9 +54,6 @@ class MemoryLimits:
     pause_ms: int = PAUSE_MS
     refusal: str = ""
     max_growth: int | None = None
-    list_others: Callable[[], Iterable[State]] = tuple
-    find_common_format: Callable[[], int] = lambda: LATEST_FORMAT
-    cells: CellFacts = field(default_factory=CellFacts)
 
     @property
     def default_limits(self) -> Limits:
@@ -96,7 +86,6 @@ class MemoryLimits:
             raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Try again when instances have ended.")
 
     def check_new_work(self) -> None:
-        """Raise `CommandRejected` during a shortage, and while the outboxes for other cells are full."""
+        """Raise `CommandRejected` during a shortage."""
         if self.refusal:
             raise CommandRejected(RejectionCode.NO_ROOM, self.refusal)
-        self.cells.check_outboxes()

@@ -56,7 +56,7 @@ class JobMigrator:
 
     def _plan_replacement(self, job: Job, target: Element) -> Action:
         tokens = self._tokens
-        max_format = tokens.budgets.memory_limits.find_common_format()
+        max_format = tokens.host.find_common_format()
         check_format(tokens.state, CONTROLS_FORMAT, max_format, "Migrations that replace a job")
         create = self._plan_creation(job, target)
 

@@ -107,10 +107,9 @@ class Backlogs:
 
     def _is_held(self, key: int) -> bool:
         """Return whether a subscription's tree is stopped, and must not grow."""
-        memory_limits = self._tokens.budgets.memory_limits
-        if key in memory_limits.cells.reported.stopped_subscriptions:
+        if key in self._tokens.cells.reported.stopped_subscriptions:
             return True
-        return any(is_stopped(state, key) for state in (self._state, *memory_limits.list_others()))
+        return any(is_stopped(state, key) for state in self._tokens.list_cell_states())
 
     def queues(self, message: Message, process_id: str) -> bool:
         """Return whether a message must queue behind a process's backlog. The subscriptions must be loaded."""

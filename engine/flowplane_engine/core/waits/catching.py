@@ -246,7 +246,7 @@ class EventCatcher:
         memory_limits = self._tokens.budgets.memory_limits
         if excess := find_excess(variables, len(subscriptions or ())):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
-        memory_limits.cells.check_outboxes()
+        self._tokens.cells.check_outboxes()
         if memory_limits.refusal or memory_limits.is_tight:
             receivers = self._list_everywhere(name)
             if self._only_starts(name, receivers):
@@ -273,7 +273,7 @@ class EventCatcher:
                 self._tokens.budgets.check_start(*(receiver.owner.element.id for receiver in receivers))
             except CommandRejected as rejection:
                 raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
-        remote_starts = self._tokens.budgets.memory_limits.cells.reported.signal_starts.get(name, 0)
+        remote_starts = self._tokens.cells.reported.signal_starts.get(name, 0)
         starts = sum(map(_is_start, receivers)) + remote_starts
         self._send_signal(
             subscriptions, self._tokens.chains.throw(instance, name, variables, starts), instance.root.key
@@ -281,13 +281,13 @@ class EventCatcher:
 
     def _only_starts(self, name: str, receivers: list[SignalSubscription]) -> bool:
         """Return whether no running instance waits for a signal, in memory or on disk."""
-        states = self._state, *self._tokens.budgets.memory_limits.list_others()
+        states = self._tokens.list_cell_states()
         if not all(map(_is_start, receivers)):
             return False
         return not any(any(state.pages.list_entries("signals", name)) for state in states)
 
     def _list_everywhere(self, name: str) -> list[SignalSubscription]:
-        states = self._state, *self._tokens.budgets.memory_limits.list_others()
+        states = self._tokens.list_cell_states()
         subscriptions: list[SignalSubscription] = []
         for state in states:
             subscriptions += state.signal_subscriptions.get(name, {}).values()

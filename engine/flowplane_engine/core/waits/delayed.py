@@ -20,7 +20,7 @@ _PUNCTUAL_MS: Final = 1000
 
 def may_be_needed(tokens: Tokens, message: Message) -> bool:
     """Return whether a subscription that began before a message expired may still be on its way."""
-    cells = tokens.budgets.memory_limits.cells
+    cells = tokens.cells
     state = tokens.state
     if not cells.has_other_cells:
         return False
@@ -44,6 +44,6 @@ def find_delayed_start(tokens: Tokens, subscription: MessageSubscription | Subsc
     if not isinstance(subscription, Subscribe):
         return 0
     now = tokens.state.now
-    if tokens.budgets.memory_limits.cells.lacks_subscriptions or now - subscription.opened_at >= _PUNCTUAL_MS:
+    if tokens.cells.lacks_subscriptions or now - subscription.opened_at >= _PUNCTUAL_MS:
         return min(subscription.opened_at, now)
     return 0

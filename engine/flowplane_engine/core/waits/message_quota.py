@@ -28,7 +28,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
     memory_limits = tokens.budgets.memory_limits
     name, correlation_key = topic
     if topic in state.message_subscriptions or topic in state.remote_subscriptions:
-        if memory_limits.cells.full_outboxes:
+        if tokens.cells.full_outboxes:
             _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
             local = state.message_subscriptions.by_process(topic)
@@ -40,7 +40,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
                 size += BYTES_OF_NEW_WORK
             memory_limits.check_growth(size)
         return
-    memory_limits.check_new_work()
+    tokens.check_new_work()
     started = [
         process_id
         for process_id in state.message_starts.get(name, ())
@@ -49,7 +49,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
     tokens.budgets.check_start(*started)
     if not is_kept or started:
         return
-    buffers = [replica.messages for replica in (state, *memory_limits.list_others())]
+    buffers = [replica.messages for replica in tokens.list_cell_states()]
     quota = tokens.budgets.limits.message_megabytes * MEGABYTE
     used = sum(buffer.unreceived_bytes for buffer in buffers)
     if used < SHARE_FOR_ANY_NAME * quota:
@@ -65,7 +65,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
 
 def _check_outboxes(tokens: Tokens, topic: Topic) -> None:
     """A subscription that takes every message could fill an outbox without end."""
-    cells = tokens.budgets.memory_limits.cells
+    cells = tokens.cells
     for queue in tokens.state.remote_subscriptions.by_process(topic).values():
         receiver = next(iter(queue.values()))
         if not receiver.is_once and partition_of_key(receiver.key) in cells.full_outboxes:

@@ -81,7 +81,7 @@ class MessageBroker:
                 "already and has not expired.",
             )
         state.pages.load_subscribers((name, correlation_key))
-        is_kept = ttl_ms > 0 or self._tokens.budgets.memory_limits.cells.lacks_subscriptions
+        is_kept = ttl_ms > 0 or self._tokens.cells.lacks_subscriptions
         check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
         # One instance of each process gets it.
         processes = {
@@ -313,7 +313,7 @@ class MessageBroker:
     def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
         if wait.key in self._state.waits:
             request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
-            if self._tokens.budgets.memory_limits.cells.has_other_cells:
+            if self._tokens.cells.has_other_cells:
                 request.opened_at = self._state.now
                 request.instances = wait.owner.process_instance.key, wait.owner.root.key
             self._tokens.send(home, request)

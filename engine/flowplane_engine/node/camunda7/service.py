@@ -71,8 +71,7 @@ class Camunda7Service:
         found = find_route("GET" if head.method == "HEAD" else head.method, Dialect.CAMUNDA7.read_path(head.target))
         found.route.check_scopes(scopes)
         found.route.check_cells(self._cluster.node.layout.cells)
-        limits = self._cluster.node.first_replica.partition.memory_limits
-        if limits.find_common_format() < FLOW_CONTROL_FORMAT:
+        if self._cluster.node.find_common_format() < FLOW_CONTROL_FORMAT:
             reason = f"This API needs release {FIRST_CAMUNDA7.release} on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)
         parameters = {}

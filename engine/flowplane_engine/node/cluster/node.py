@@ -112,9 +112,11 @@ class ClusterNode(Node):
             replica.report_change = self._has_news.set
             replica.log.on_use = idling.note_work
             replica.fetch_snapshot = self._copies.fetch
-            replica.partition.memory_limits.find_common_format = lambda: self._leadership.common_format
 
     # See `Node` -------------------------------------------------------------------------------------------------------
+
+    def _find_format_of_cell(self) -> int:
+        return self._leadership.common_format
 
     @property
     def is_ready(self) -> bool:

@@ -38,7 +38,7 @@ class ShipmentReceiver:
         self._behind: set[int] = set()
         self._awaited: dict[int, float] = {}
         self._stopped: frozenset[int] = frozenset()
-        self._facts = replica.partition.memory_limits.cells
+        self._facts = replica.partition.cells
         self._facts.has_other_cells = True
         self._facts.lacks_subscriptions = True
         replica.listeners.append(self._notice_change)

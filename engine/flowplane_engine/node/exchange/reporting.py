@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.limits.cell_facts import RemotePartitions
@@ -14,7 +13,7 @@ from flowplane_engine.node.cells.reports import NodeReport, PartitionReport
 from flowplane_engine.storage.layout import FORMAT
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.exchange.receiving import ShipmentReceiver
@@ -34,8 +33,6 @@ class CellReporter:
         node.cells.listeners.append(self._follow_reports)
         for replica in node.replicas.values():
             replica.listeners.append(self._notice_change)
-            limits = replica.partition.memory_limits
-            limits.find_common_format = partial(self._find_common_format, limits.find_common_format)
 
     def _notice_change(self, replica: Replica) -> None:
         if not replica.partition.accepts_commands:
@@ -77,13 +74,10 @@ class CellReporter:
             ready_for=node.growth.ready_for if node.is_ready else 0,
         )
 
-    def _find_common_format(self, find_in_cell: Callable[[], int]) -> int:
-        return min([find_in_cell(), *(report.max_format for report in self._node.cells.reports.values())])
-
     def _follow_reports(self) -> None:
         node = self._node
         reports = node.cells.partitions
-        earlier = node.first_replica.partition.memory_limits.cells.reported
+        earlier = node.first_replica.partition.cells.reported
         # Signals that are thrown while the first partition is down start their instances when it returns.
         signal_starts = reports.get(FIRST_PARTITION, earlier).signal_starts
         remote = RemotePartitions(
@@ -92,7 +86,7 @@ class CellReporter:
             signal_starts=signal_starts,
         )
         for replica in node.replicas.values():
-            replica.partition.memory_limits.cells.reported = remote
+            replica.partition.cells.reported = remote
             if earlier.stopped_subscriptions - remote.stopped_subscriptions:
                 replica.partition.request_commit()
 

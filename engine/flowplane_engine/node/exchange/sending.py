@@ -128,7 +128,7 @@ class OutboxSender:
             outboxes = self._replica.state.outboxes
             others = outboxes.keys() - set(self._layout.partition_ids)
             receivers = frozenset(receiver for receiver in others if outboxes[receiver].pending)
-        self._replica.partition.memory_limits.cells.full_outboxes = receivers
+        self._replica.partition.cells.full_outboxes = receivers
 
     async def _keep_shipping(self, receiver: int, shipping: _Shipping) -> None:
         """The first shipment goes out even if it is empty, so that a salvaged receiver is noticed."""
@@ -203,6 +203,6 @@ class OutboxSender:
         # A confirmation only frees memory, so it waits for the next batch, unless further requests follow from it.
         if engine.state.backlogs:
             partition.request_commit()
-        if partition.memory_limits.cells.full_outboxes:
+        if partition.cells.full_outboxes:
             self._limit_pending()
         self._wake_callers()

@@ -87,7 +87,7 @@ class Router:
 
     async def _delete_resource(self, request: Any) -> Any:
         """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
-        if self._node.first_replica.partition.memory_limits.find_common_format() < CONTROLS_FORMAT:
+        if self._node.find_common_format() < CONTROLS_FORMAT:
             reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)
         for partition in range(FIRST_PARTITION + 1, self._node.layout.partitions + 1):
@@ -103,7 +103,7 @@ class Router:
     def _choose_for_deployment(self, request: Any) -> int:
         """A leader of an earlier release would ignore the dialect, and give the files another meaning."""
         first = self._node.first_replica
-        usable_format = max(first.state.format, first.partition.memory_limits.find_common_format())
+        usable_format = max(first.state.format, first.partition.host.find_common_format())
         if request.dialect and usable_format < FLOW_CONTROL_FORMAT:
             reason = "Deployments that name a dialect need release 1.8.0 on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.FAILED_PRECONDITION)

@@ -153,7 +153,7 @@ class FreezeKeeper:
     async def _request(self, number: int, *, is_lifted: bool) -> bool:
         """Request a freeze or its lifting. Return whether a log has the change, so that it outlasts this node."""
         node = self._node
-        common_format = node.first_replica.partition.memory_limits.find_common_format()
+        common_format = node.find_common_format()
         if node.state != "serving" or common_format < CONTROLS_FORMAT:
             return False
         self._freeze.request(number, is_lifted=is_lifted)

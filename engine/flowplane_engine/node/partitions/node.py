@@ -9,9 +9,9 @@ import asyncio
 from abc import ABC, abstractmethod
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.state.formats import LATEST_FORMAT
 from flowplane_engine.node.cells.other_cells import OtherCells
 from flowplane_engine.node.cells.remote_jobs import RemoteJobs
 from flowplane_engine.node.cells.reports import Member
@@ -99,11 +99,18 @@ class Node(ABC):
         self._was_ready = False
         self._is_stopping = False
         for replica in replicas.values():
-            replica.partition.memory_limits.list_others = partial(self.list_states, replica.id)
+            replica.partition.host = self
 
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""
         return [replica.state for replica in self.replicas.values() if replica.id != without]
+
+    def find_common_format(self) -> int:
+        """Return the highest data format that the running nodes of all cells read."""
+        return min([self._find_format_of_cell(), *(report.max_format for report in self.cells.reports.values())])
+
+    def _find_format_of_cell(self) -> int:
+        return LATEST_FORMAT
 
     @abstractmethod
     async def run(self) -> None:

@@ -17,7 +17,8 @@ from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.flow.tracing import Tracer
-from flowplane_engine.core.limits.cell_facts import FULL_OUTBOXES
+from flowplane_engine.core.limits.cell_facts import FULL_OUTBOXES, CellFacts
+from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.records.events import Event
@@ -103,6 +104,8 @@ class Partition:
 
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
+        host: the node that runs this partition.
+        cells: what the node knows of the other cells.
         tracer: None while the cluster exports no traces.
         is_frozen: the partition runs no command, although this node may lead.
     """
@@ -119,6 +122,8 @@ class Partition:
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
         self.memory_limits = MemoryLimits(capacity.memory_limit_bytes)
+        self.host: Host = StaticHost()
+        self.cells = CellFacts()
         self._clock = clock
         self._capacity = capacity
         self._is_leading = False
@@ -239,7 +244,7 @@ class Partition:
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
             raise Overloaded(shortage.message)
-        if is_growing and self.memory_limits.cells.full_outboxes:
+        if is_growing and self.cells.full_outboxes:
             self.counts.refusals += 1
             raise Overloaded(FULL_OUTBOXES)
 
@@ -311,7 +316,7 @@ class Partition:
             Exception: what `write` raises; then it is not known whether the last batch is on disk.
         """
         self.engine = engine
-        engine.take_over(self.memory_limits)
+        engine.take_over(self.memory_limits, self.host, self.cells)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True
@@ -390,7 +395,7 @@ class Partition:
             with suppress(Overloaded, CommandRejected):
                 self.check_capacity()
                 engine.set_time(self._clock.read_ms())
-                engine.change_freeze(freeze, self.memory_limits.find_common_format())
+                engine.change_freeze(freeze, self.host.find_common_format())
                 self._wake.set()
         self.is_frozen = self._is_halted or bool(freeze.sealed_for or engine.state.freeze.sealed_for)
 

@@ -158,7 +158,7 @@ async def _preview(
     if body.separately:
         previewer.check_separately(first.engine)
         return previewer.result
-    previewer.plan(first.engine, first.memory_limits.find_common_format())
+    previewer.plan(first.engine, first.host.find_common_format())
     is_complete = not body.problems_only and await check_instances(node, previewer.targets, files, choice)
     for _, result in previewer.targets.values():
         result["is_complete"] = is_complete

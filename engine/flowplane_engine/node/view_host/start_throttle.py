@@ -80,7 +80,7 @@ class StartThrottle:
             subscriptions = state.signal_subscriptions.get(request.signalName, {}).values()
             if any(subscription.owner.key in state.processes for subscription in subscriptions):
                 return True
-        return request.signalName in self._node.first_replica.partition.memory_limits.cells.reported.signal_starts
+        return request.signalName in self._node.first_replica.partition.cells.reported.signal_starts
 
     def _call(
         self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any

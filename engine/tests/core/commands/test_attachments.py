@@ -3,6 +3,7 @@
 import pytest
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.limits.eviction import Eviction
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.attachment_rows import UPLOAD_MS
 from flowplane_engine.core.state.snapshot import load_state
@@ -59,7 +60,7 @@ def test_they_leave_memory_at_once_and_are_read_deleted_and_expired_on_disk(tmp_
 
 def test_the_first_one_waits_for_the_upgrade_of_all_nodes():
     scenario = Scenario()
-    scenario.engine.take_over(MemoryLimits(find_common_format=lambda: 4))
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=4))
     with pytest.raises(CommandRejected, match=r"Documents need release 1\.7\.0"):
         upload(scenario, "a")
     assert scenario.log == []

@@ -2,6 +2,7 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from tests.core.growth import AWAIT, PAY
 from tests.core.partitions import Partitions, key_at
@@ -61,7 +62,7 @@ def test_the_receiver_may_be_on_another_partition():
     cluster, key = Partitions(MODEL), key_at(1)
     cluster.start(2, {"order": key})
     cluster.settle()
-    cluster.leaders[1].take_over(MemoryLimits(refusal="Nearly full.", list_others=lambda: [cluster.leaders[2].state]))
+    cluster.leaders[1].take_over(MemoryLimits(refusal="Nearly full."), StaticHost([cluster.leaders[2].state]))
     cluster.publish("paid", key)
     cluster.settle()
     cluster.do(1, "broadcast_signal", "go")

@@ -1,6 +1,7 @@
 """While memory is tight, the large instances of all partitions share one budget."""
 
 import pytest
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.rejections import CommandRejected
 from tests.core.growth import PAY, each
@@ -33,7 +34,7 @@ def grow(scenario, process_id, megabytes):
 
 
 def tighten(scenario, *others):
-    scenario.engine.take_over(MemoryLimits(is_tight=True, list_others=lambda: [it.engine.state for it in others]))
+    scenario.engine.take_over(MemoryLimits(is_tight=True), StaticHost([it.engine.state for it in others]))
 
 
 @pytest.fixture

@@ -2,6 +2,7 @@
 
 import pytest
 from flowplane_engine.core.commands.due_items import DueItemFailed
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import MessageCorrelated
 from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT
@@ -65,7 +66,7 @@ def test_one_portion_does_not_raise_the_format():
 
 def test_beside_an_earlier_release_all_messages_come_at_once():
     scenario = buffer(3 * PORTION + 1)
-    scenario.engine.take_over(MemoryLimits(find_common_format=lambda: CONDITIONS_FORMAT))
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=CONDITIONS_FORMAT))
 
     scenario.start({"order": "a"})
 
@@ -188,7 +189,7 @@ def test_another_partition_gets_a_portion_when_it_has_the_one_before():
 def test_a_stopped_instance_on_another_partition_gets_only_new_messages():
     cluster, key = Partitions(MODEL, partitions=2), key_at(2, partitions=2)
     cluster.do(1, "set_limits", {"instance_megabytes": 1})
-    cluster.leaders[2].take_over(MemoryLimits(list_others=lambda: [cluster.leaders[1].state]))
+    cluster.leaders[2].take_over(MemoryLimits(), StaticHost([cluster.leaders[1].state]))
     for number in range(3 * PORTION):
         cluster.publish("paid", key, {"number": number, "text": "x" * (MEGABYTE // 3)}, ttl=600)
     cluster.start(1, {"order": key})

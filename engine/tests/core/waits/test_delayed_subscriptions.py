@@ -24,7 +24,7 @@ def cut_off(*other_files, interrupting=True):
     )
     facts = CellFacts(has_other_cells=True, lacks_subscriptions=True)
     for leader in cluster.leaders.values():
-        leader.take_over(MemoryLimits(cells=facts))
+        leader.take_over(MemoryLimits(), cells=facts)
     return cluster, facts
 
 

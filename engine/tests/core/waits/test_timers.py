@@ -4,6 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from tests.core.scenario import NOON, Scenario
 from tests.languages.bpmn.build import (
@@ -273,9 +274,9 @@ def test_zones_and_further_spellings_keep_their_times_across_snapshots(cycle, ti
 
 def test_a_computed_cycle_with_a_zone_waits_for_the_upgrade_of_all_nodes():
     scenario = Scenario(reminder("=when"))
-    scenario.engine.take_over(room := MemoryLimits(find_common_format=lambda: 4))
+    scenario.engine.take_over(MemoryLimits(), host := StaticHost(common_format=4))
     scenario.start({"when": "R/2030-01-01T10:00:00+01:00[Europe/Berlin]/P1D"})
     assert "needs release 1.7.0" in scenario.problems()[0]
-    room.find_common_format = lambda: 5
+    host.common_format = 5
     scenario.resolve()
     assert (scenario.problems(), scenario.engine.state.format) == ([], 5)

@@ -5,7 +5,7 @@ import threading
 from types import SimpleNamespace
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.tables import files
 from flowplane_engine.languages.dmn.reader import read_file, restore_file
 from flowplane_engine.node.gateway.calls.deployments import DeploymentCalls
@@ -21,7 +21,7 @@ def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
     monkeypatch.setattr(
         files, "read_file", lambda *it, **options: threads.append(threading.get_ident()) or read_file(*it, **options)
     )
-    calls = DeploymentCalls(SimpleNamespace(engine=Engine(), memory_limits=MemoryLimits(), submit=submit))
+    calls = DeploymentCalls(SimpleNamespace(engine=Engine(), host=StaticHost(), submit=submit))
     request = gateway.DeployResourceRequest(resources=[gateway.Resource(name="a.dmn", content=DISCOUNT)])
     for _ in range(2):
         assert asyncio.run(calls.deploy_resources(request)).deployments[0].decision.version == 1

@@ -13,7 +13,7 @@ def test_a_key_goes_to_its_partition_while_releases_differ():
     node, leaders = MagicMock(replicas={1: MagicMock()}), AsyncMock()
     node.layout.message_partitions = 3
     node.layout.partitions = 3
-    node.first_replica.partition.memory_limits.find_common_format.return_value = CONDITIONS_FORMAT
+    node.find_common_format.return_value = CONDITIONS_FORMAT
     leaders.call.side_effect = lambda choose, *_: choose()
 
     async def start():

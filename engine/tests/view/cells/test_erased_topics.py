@@ -23,7 +23,7 @@ def shop(tmp_path):
 
 def open_other_cells(shop):
     for engine in shop.leaders.values():
-        engine.take_over(MemoryLimits(cells=CellFacts(has_other_cells=True)))
+        engine.take_over(MemoryLimits(), cells=CellFacts(has_other_cells=True))
 
 
 def wait_and_cancel(shop, order, process_id="waiting"):

@@ -43,7 +43,7 @@ class ControlCalls:
         await partition.submit(
             partition.engine.pause_process,
             request.process_id,
-            partition.memory_limits.find_common_format(),
+            partition.host.find_common_format(),
             is_paused=request.is_paused,
         )
         return Done()
@@ -52,13 +52,13 @@ class ControlCalls:
         """Change some limits, and return what is set for each."""
         partition = self._partition
         engine = partition.engine
-        await partition.submit(engine.set_limits, request.limits, partition.memory_limits.find_common_format())
+        await partition.submit(engine.set_limits, request.limits, partition.host.find_common_format())
         return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
 
     async def set_job_limit(self, request: NewJobLimit) -> Done:
         """Set or remove a job type's limit."""
         partition = self._partition
-        max_format = partition.memory_limits.find_common_format()
+        max_format = partition.host.find_common_format()
         await partition.submit(partition.engine.set_job_limit, request.job_type, request.limit, max_format)
         return Done()
 
@@ -71,7 +71,7 @@ class ControlCalls:
         """Set or delete a cluster variable."""
         partition = self._partition
         command = partition.engine.change_cluster_variable
-        max_format = partition.memory_limits.find_common_format()
+        max_format = partition.host.find_common_format()
         return ClusterVariableList(
             [await partition.submit(command, request.variable, request.expected_version, max_format)]
         )
@@ -112,9 +112,7 @@ class ControlCalls:
             if request.pads:
                 sizes = [PADDING_BYTES] * PADDING_RECORDS
             for size in [*sizes, 0]:
-                await partition.submit(
-                    partition.engine.purge_log, bytes(size), partition.memory_limits.find_common_format()
-                )
+                await partition.submit(partition.engine.purge_log, bytes(size), partition.host.find_common_format())
         return Done()
 
     async def delete_messages(self, request: Removal) -> Removed:

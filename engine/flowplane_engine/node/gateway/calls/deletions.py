@@ -27,7 +27,7 @@ class DeletionCalls:
         refuse_field(request, "deleteHistory", _NO_HISTORY)
         partition = self._partition
         await partition.submit(
-            partition.engine.delete_resource, request.resourceKey, partition.memory_limits.find_common_format()
+            partition.engine.delete_resource, request.resourceKey, partition.host.find_common_format()
         )
         return describe_deletion(request.resourceKey)
 

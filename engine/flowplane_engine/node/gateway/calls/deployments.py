@@ -70,7 +70,7 @@ class DeploymentCalls:
         partition = self._partition
         checked = await self._check_tables(files, choice)
         return await partition.submit(
-            partition.engine.deploy, files, partition.memory_limits.find_common_format(), checked, preview_id, choice
+            partition.engine.deploy, files, partition.host.find_common_format(), checked, preview_id, choice
         )
 
     async def _check_tables(self, files: Sequence[tuple[str, bytes]], choice: DialectChoice) -> CheckedFiles:

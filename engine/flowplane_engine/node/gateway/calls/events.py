@@ -85,8 +85,8 @@ class EventCalls:
         partition = self._partition
         deadline = time.monotonic() + _SIGNAL_SECONDS
         while time.monotonic() < deadline:
-            states = partition.engine.state, *partition.memory_limits.list_others()
-            if not any(state.signals for state in states) and not partition.memory_limits.cells.reported.has_signals:
+            states = partition.engine.state, *partition.host.list_states(without=partition.engine.state.partition)
+            if not any(state.signals for state in states) and not partition.cells.reported.has_signals:
                 break
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)

@@ -84,7 +84,7 @@ class UserTaskCalls:
             partition.engine.change_user_task,
             request.key,
             request.changes,
-            partition.memory_limits.find_common_format(),
+            partition.host.find_common_format(),
             only_if_unassigned=request.only_if_unassigned,
             action=request.action,
         )
@@ -109,7 +109,7 @@ class UserTaskCalls:
             # With no wait from here to the command, parallel tasks can write different members of one variable.
             partition.check_leading()
             work = msgspec.structs.replace(work, variables=merge_result(partition.engine.state, request, form))
-        max_format = partition.memory_limits.find_common_format()
+        max_format = partition.host.find_common_format()
         await submit_change(partition, partition.engine.work_on_task, request.key, work, max_format)
         return Done()
 
