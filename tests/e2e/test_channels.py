@@ -7,12 +7,12 @@ from collections import Counter
 import pytest
 import requests
 
-from embedded.http_client import wait_for
 from embedded.machine import running
 from tests.e2e.clusters import lose_folder, running_cluster, with_size
 from tests.e2e.stack import Stack, temporary_machine
 from tests.provisioning.backends.ledger import retried
 from tests.receiver import receiver
+from tests.waiting import wait_until
 
 __all__ = ["receiver"]
 
@@ -31,12 +31,12 @@ def cluster(receiver):
             yield cluster
 
 
-def wait_until(check):
-    return wait_for(lambda: check() or None, seconds=600, what="The cluster", min_pause=1)
+def wait_for_cluster(check):
+    return wait_until(check, seconds=600, min_pause=1)
 
 
 def change(cluster, path, **body):
-    wait_until(lambda: cluster.customer.request("GET", f"{cluster.path}/view/webhooks").ok)
+    wait_for_cluster(lambda: cluster.customer.request("GET", f"{cluster.path}/view/webhooks").ok)
     return cluster.customer.api("POST", f"{cluster.path}/view/{path}", body)
 
 
@@ -56,7 +56,7 @@ def test_each_channel_gets_a_problem_and_its_end_although_every_node_loses_its_d
     (job,) = (job for batch in batches for job in batch.jobs)
     cluster.client.call("FailJob", jobKey=job.key, retries=0, errorMessage="Card declined")
 
-    wait_until(lambda: all(map(events, CHANNELS)))
+    wait_for_cluster(lambda: all(map(events, CHANNELS)))
     opened = {name: events(name)[0] for name in CHANNELS}
     for text in ("Card declined", f"{cluster.path}/view/attention"):
         assert all(text in str(it) for it in opened.values())
@@ -69,7 +69,7 @@ def test_each_channel_gets_a_problem_and_its_end_although_every_node_loses_its_d
     receiver.requests.clear()
     retried(lambda: cluster.client.call("CancelProcessInstance", processInstanceKey=job.processInstanceKey))
 
-    wait_until(lambda: all(map(events, CHANNELS)))
+    wait_for_cluster(lambda: all(map(events, CHANNELS)))
     assert ["Resolved: " in str(events(name)) for name in ("slack", "teams")] == [True, True]
     for name in ("kept", "deleted"):
         assert {(it["event_action"], it["dedup_key"]) for it in events(name)} == {
@@ -86,7 +86,7 @@ def test_revoking_access_ends_a_sender_key_on_every_node(cluster):
 
     event = {"specversion": "1.0", "id": "1", "source": "shop", "type": "paid", "subject": "order-1"}
     secret = change(cluster, "sender-keys", name="Shop")["secret"]
-    wait_until(lambda: send().keys() == {200})
+    wait_for_cluster(lambda: send().keys() == {200})
     cluster.change("revoke-access")
     assert send().keys() <= {401, 503}
-    wait_until(lambda: send().keys() == {401})
+    wait_for_cluster(lambda: send().keys() == {401})

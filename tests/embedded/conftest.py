@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,15 +13,7 @@ from tools.scratch import temporary_folder
 from tools.testbench import Testbench
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-
-def wait_until(condition: Callable[[], object]) -> None:
-    """Poll the condition for up to 20 s."""
-    deadline = time.monotonic() + 20
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    from collections.abc import Iterator
 
 
 @pytest.fixture

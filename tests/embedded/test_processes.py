@@ -12,7 +12,7 @@ import pytest
 from embedded.errors import SetupError
 from embedded.processes import OsProcess, defer_interrupts, processes_inside, run, runs_inside, stop
 from embedded.setup import CHECKOUT
-from tests.embedded.conftest import wait_until
+from tests.waiting import wait_until
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -61,7 +61,7 @@ def test_an_interrupted_run_leaves_no_process(tmp_path: Path, number: signal.Sig
     parent.send_signal(number)
     assert parent.wait(30) != 0
     # The child is signalled together with its shell, but only the shell is waited for.
-    wait_until(lambda: not is_alive(int(child_file.read_text())))
+    wait_until(lambda: not is_alive(int(child_file.read_text())), seconds=20)
 
 
 def test_deferred_interrupt_arrives_after_the_block() -> None:

@@ -6,7 +6,7 @@ import sys
 
 from embedded.processes import OsProcess
 from embedded.setup import CHECKOUT
-from tests.embedded.conftest import wait_until
+from tests.waiting import wait_until
 from tools.scratch import free_port, reserve_ports, temporary_home
 
 

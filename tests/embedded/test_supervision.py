@@ -15,7 +15,7 @@ from embedded.errors import SetupError
 from embedded.home import Home, prepare
 from embedded.processes import OsProcess, processes
 from embedded.supervision import Program, Supervisor, render_configuration, require_free_ports, stop_orphans
-from tests.embedded.conftest import wait_until
+from tests.waiting import wait_until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

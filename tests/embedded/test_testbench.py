@@ -12,7 +12,7 @@ from embedded.errors import SetupError
 from embedded.home import Home, prepare
 from embedded.processes import processes_inside, runs_inside
 from embedded.setup import CHECKOUT
-from tests.embedded.conftest import wait_until
+from tests.waiting import wait_until
 from tools.scratch import delete_abandoned_folders
 from tools.testbench import reset_database, reset_regions
 

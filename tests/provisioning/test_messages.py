@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import re
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
@@ -25,8 +24,7 @@ from tests.factories import Person
 from tests.provisioning import shared_region
 from tests.provisioning.conftest import cluster_request, put_on_plan, queue_length
 from tests.provisioning.shared_region import SharedRegion
-
-TIMEOUT_SECONDS = 90.0
+from tests.waiting import wait_until
 
 
 @pytest.fixture
@@ -42,13 +40,6 @@ def worker(shared: SharedRegion, tmp_path: Path) -> Iterator[Callable[[], None]]
     yield start
     for process in running:
         shared_region.kill_process(process)
-
-
-def wait_until(predicate: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not predicate():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def open_operations(person: Person) -> QuerySet[Operation]:

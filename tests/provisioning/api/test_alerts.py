@@ -4,7 +4,6 @@ import re
 
 import pytest
 
-from embedded.http_client import wait_for
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster
 from tenants.models import AuditEvent
@@ -14,6 +13,7 @@ from tests.conftest import set_role
 from tests.console.pages import text_of
 from tests.factories import make_person, unique
 from tests.views import view_engine
+from tests.waiting import wait_until
 
 __all__ = ["view_engine"]
 
@@ -25,10 +25,6 @@ def view(cluster, view_engine):
     """The address of the cluster's view pages. The REST routes have /api/v1 before it."""
     view_engine.serve(cluster)
     return f"/clusters/{cluster.pk}/view"
-
-
-def wait_until(check):
-    return wait_for(lambda: check() or None, seconds=60, what="The view's answer")
 
 
 def events():

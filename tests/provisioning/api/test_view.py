@@ -13,7 +13,6 @@ from joserfc import jwt
 from joserfc.jwk import KeySet
 
 from common.errors import NotFound, NotPermitted
-from embedded.http_client import wait_for
 from provisioning import selectors, services, workflows
 from provisioning.models import Cluster
 from provisioning.workflows import contract
@@ -26,6 +25,7 @@ from tests.conftest import set_role
 from tests.factories import make_person, make_user, unique
 from tests.provisioning.conftest import cluster_request
 from tests.views import view_engine
+from tests.waiting import wait_until
 
 __all__ = ["view_engine"]
 
@@ -60,10 +60,6 @@ def read(client, address, **parameters):
     assert response.status_code == 200, response.content
     assert response["Cache-Control"] == "no-store"
     return response.json()
-
-
-def wait_until(check):
-    return wait_for(lambda: check() or None, seconds=60, what="The view's answer")
 
 
 def repair(client, view, action, **selection):
