@@ -27,7 +27,7 @@ jobs:
       matrix:
         python: ["3.11", "3.12", "3.13", "3.14"]
     runs-on: ubuntu-24.04
-    timeout-minutes: 20
+    timeout-minutes: 25
     steps:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
@@ -36,6 +36,7 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: make demo ONCE=1
       - run: make test
+      - run: make test-slow
 
   suite:
     strategy:
@@ -51,7 +52,8 @@ jobs:
     steps:
       - run: apt-get update && apt-get install --yes ca-certificates curl git make python3-venv
       - uses: actions/checkout@v5
-        with: {persist-credentials: false}
+        # Some of these tests compare with earlier releases.
+        with: {persist-credentials: false, fetch-depth: 0}
       - run: git config --global --add safe.directory "$PWD"
       - run: make test-${{ matrix.suite }}
 

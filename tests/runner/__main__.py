@@ -18,20 +18,18 @@ from embedded.home import locate, prepare_cache
 from embedded.processes import run, run_as_command
 from embedded.setup import CHECKOUT, VENV, set_up
 from tests.runner.go_programs import build_go_programs
-from tests.runner.parts import TESTBED, Part, plan_parts, plan_promises, plan_quick_parts, run_parts
+from tests.runner.parts import TESTBED, Part, plan_parts, plan_promises, plan_stage, run_parts
+from tests.runner.stages import list_quick_files, list_slow_files
 from tests.runner.suites import FURTHER, KUBERNETES, QUICK, SUITES, Suite
-from tests.runner.summary import Result, count, describe_results, describe_time, read_result
+from tests.runner.summary import Result, describe_end, describe_results, read_result
 
-QUICK_MINUTES = 5
-PROMISES_MINUTES = 10
-ALL_MINUTES = 60
 # A newcomer lacks these, so a quick test that starts one must fail on a machine that has them too.
-HEAVY_TOOLS = ("chromium-headless-shell", "go", "java", "javac", "mount", "mvn", "strace", "unshare")
+HEAVY_TOOLS = ("chromium-headless-shell", "git", "go", "java", "javac", "mount", "mvn", "strace", "unshare")
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.runner", description=__doc__)
-    parser.add_argument("names", nargs="+", choices=["all", "promises", *(suite.name for suite in SUITES)])
+    parser.add_argument("names", nargs="+", choices=["all", "slow", "promises", *(suite.name for suite in SUITES)])
     names = set(parser.parse_args().names)
     prepare_cache(locate())
     # Tests find the tools that setup has linked, unless the system has its own.
@@ -43,21 +41,17 @@ def main() -> int:
 
     started = time.monotonic()
     results = []
-    if {"all", QUICK.name} & names:
-        with without_heavy_tools():
-            results += run_and_read(plan_quick_parts())
+    with without_heavy_tools():
+        if {"all", QUICK.name} & names:
+            results += run_and_read(plan_stage(QUICK.name, list_quick_files()))
+        if {"all", "slow"} & names:
+            results += run_and_read(plan_stage("slow", list_slow_files(is_root=os.geteuid() == 0)))
     if "promises" in names:
         results += run_and_read(plan_promises())
     if further:
         results += run_and_read(plan_parts(further))
 
-    budget = ALL_MINUTES if further else PROMISES_MINUTES if "promises" in names else QUICK_MINUTES
-    print("", *describe_results(results), sep="\n")
-    print(describe_time(time.monotonic() - started, budget))
-    if left := [suite for suite in FURTHER if suite not in further]:
-        print("Left to `make test-all`:")
-        print(*(f"  make test-all NAME={suite.name:<11} {suite.covers}" for suite in left), sep="\n")
-    print(count(results))
+    print("", *describe_results(results), "", *describe_end(results, names, time.monotonic() - started), sep="\n")
     return int(any(result.failures for result in results))
 
 
@@ -66,7 +60,9 @@ def prepare(suites: Sequence[Suite]) -> None:
     needs_testbed = KUBERNETES in suites and not os.environ.get(TEST_KUBECONFIG)
     if needs_testbed and os.geteuid() != 0:
         others = " ".join(suite.name for suite in SUITES if suite is not KUBERNETES)
-        raise SetupError(f"The Kubernetes suite needs root. All other tests run with: make test-all NAME='{others}'")
+        raise SetupError(
+            f"The Kubernetes suite needs root. All other tests run with: make test-all NAME='slow {others}'"
+        )
     for suite in suites:
         set_up(suite.name)
         if suite.name == "servers":

@@ -17,8 +17,8 @@ from embedded.environment import TEST_KUBECONFIG
 from embedded.processes import ignore_interrupts
 from embedded.setup import CHECKOUT
 from tests.runner.promises import PROMISES, PROMISES_ON_KUBERNETES, list_entries
+from tests.runner.stages import is_of_long_suite
 from tests.runner.suites import FURTHER, KUBERNETES, QUICK, Suite, select
-from tests.sources import list_sources
 from tools.testbed.bed import DEFAULT_HOME
 
 PYTEST = (sys.executable, "-m", "pytest")
@@ -41,10 +41,13 @@ class Part:
     folder: Path = CHECKOUT
     reports: Path = CHECKOUT / "build" / "test-reports"
     entries: Sequence[str] = ()
+    stage: str = ""
 
     @property
     def selection(self) -> list[str]:
         """The names of its suites, as `make test-NAME` takes them."""
+        if self.stage:
+            return [self.stage]
         return ["promises"] if self.entries else [suite.name for suite in self.suites]
 
     @property
@@ -56,29 +59,25 @@ class Part:
         return self.report.with_suffix(".log")
 
 
-def plan_quick_parts() -> list[Part]:
-    """Return the runs of the quick suite, each with its own share of the files.
+def plan_stage(stage: str, names: Sequence[str]) -> list[Part]:
+    """Return the runs for the tests without a suite's marker in these files. Each run has its own share of the files.
 
     With pytest-xdist, every worker would import and collect every file, which takes longer than most files' tests.
     The long suites have few and unequal files, so they need its scheduler.
     """
-    return [
-        *(
-            Part(f"control plane {number}", [QUICK], (*ON_BENCH, *PYTEST, *files))
-            for number, files in enumerate(share_out_files(CHECKOUT, _count_workers()), 1)
-        ),
-        *(
-            Part(f"engine {number}", [QUICK], (*PYTEST, *files), ENGINE)
-            for number, files in enumerate(share_out_files(ENGINE, _count_cores()), 1)
-        ),
-    ]
+    parts = []
+    for number, files in enumerate(share_out_files(names, CHECKOUT, _count_workers()), 1):
+        parts.append(Part(f"control plane {number}", [QUICK], (*ON_BENCH, *PYTEST, *files), stage=stage))
+    for number, files in enumerate(share_out_files(names, ENGINE, _count_cores()), 1):
+        parts.append(Part(f"engine {number}", [QUICK], (*PYTEST, *files), ENGINE, stage=stage))
+    return parts
 
 
-def share_out_files(folder: Path, count: int) -> list[list[str]]:
-    """Deal the test files below `folder`/tests into lists of about the same size in bytes."""
-    paths = [CHECKOUT / name for name in list_sources(CHECKOUT)]
-    files = [path for path in paths if path.is_relative_to(folder / "tests") and path.match("test_*.py")]
-    files.sort(key=lambda path: (path.stat().st_size, path))
+def share_out_files(names: Sequence[str], folder: Path, count: int) -> list[list[str]]:
+    """Deal those of the files that are below `folder`/tests into lists of about the same size in bytes."""
+    files = [CHECKOUT / name for name in names if (CHECKOUT / name).is_relative_to(folder / "tests")]
+    # Files without a test for this run are dealt separately, so that no list consists only of them.
+    files.sort(key=lambda path: (is_of_long_suite(path), path.stat().st_size, path))
     return [sorted(str(path.relative_to(folder)) for path in files[first::count]) for first in range(count)]
 
 

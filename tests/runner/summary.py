@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from xml.etree import ElementTree
 
 from embedded.setup import CHECKOUT
 from tests.runner.parts import Part
+from tests.runner.suites import FURTHER
 
 SHOWN_FILES = 5
 
@@ -62,8 +63,15 @@ def count(results: Sequence[Result]) -> str:
     return f"{sum(each.passed for each in results)} passed, {sum(len(each.failures) for each in results)} failed"
 
 
-def describe_time(seconds: float, budget_minutes: int) -> str:
-    """Exceeding the budget fails no run, because the machine may be busy."""
-    excess = seconds / 60 - budget_minutes
-    verdict = f"{excess:.1f} OVER" if excess > 0 else "within"
-    return f"The tests took {seconds / 60:.1f} minutes, {verdict} the budget of {budget_minutes} for two idle cores."
+def describe_end(results: Sequence[Result], names: Collection[str], seconds: float) -> Iterator[str]:
+    """Yield what else there is to run beside the suites of these names, and then the result."""
+    commands = {
+        "slow": ("make test-slow", "the slow tests, which need no further setup"),
+        "promises": ("make test-promises", "the long tests that every change must pass; needs root"),
+        **{suite.name: (f"make test-all NAME={suite.name}", suite.covers) for suite in FURTHER},
+    }
+    left = [f"  {command:<30} {covers}" for name, (command, covers) in commands.items() if name not in names]
+    if left and "all" not in names:
+        yield "More tests:"
+        yield from left
+    yield f"{count(results)} in {seconds / 60:.1f} minutes"

@@ -8,9 +8,10 @@ import yaml
 
 from embedded.setup import CHECKOUT
 from tests.runner.__main__ import without_heavy_tools
-from tests.runner.parts import ENGINE, PYTEST, Part, plan_quick_parts, run_parts, share_out_files
+from tests.runner.parts import ENGINE, PYTEST, Part, plan_stage, run_parts, share_out_files
+from tests.runner.stages import list_quick_files, list_slow_files, list_test_files
 from tests.runner.suites import FURTHER, QUICK, SUITES, select
-from tests.runner.summary import count, describe_results, describe_time, read_result
+from tests.runner.summary import Result, count, describe_end, describe_results, read_result
 
 
 def test_every_test_is_in_exactly_one_suite_or_marked_chaos():
@@ -64,8 +65,10 @@ def test_a_promise_whose_test_has_left_the_long_suites_fails_the_run(tmp_path, m
 
 
 @pytest.mark.parametrize("folder", [CHECKOUT, ENGINE], ids=["control plane", "engine"])
-def test_every_test_file_is_in_exactly_one_share(folder):
-    shares = share_out_files(folder, 3)
+def test_every_test_file_is_in_exactly_one_share_of_one_stage(folder):
+    stages = list_quick_files(), list_slow_files(is_root=False)
+
+    shares = [share for names in stages for share in share_out_files(names, folder, 3)]
 
     expected = sorted(str(path.relative_to(folder)) for path in (folder / "tests").rglob("test_*.py"))
     assert sorted(name for share in shares for name in share) == expected
@@ -76,7 +79,7 @@ def test_every_test_file_is_in_exactly_one_share(folder):
 def test_no_number_of_workers_leaves_out_the_control_plane(monkeypatch, workers):
     monkeypatch.setenv("WORKERS", workers)
 
-    assert any("tests/tooling/test_runner.py" in part.command for part in plan_quick_parts())
+    assert any("tests/tooling/test_runner.py" in part.command for part in plan_stage("quick", list_test_files()))
 
 
 def test_the_workflow_has_a_job_for_every_suite():
@@ -102,9 +105,21 @@ def test_an_interrupted_run_names_what_has_failed(tmp_path, monkeypatch, capsys)
     assert capsys.readouterr().out.startswith("FAILED test_it.py::test_a")
 
 
-def test_the_summary_says_by_how_much_a_budget_is_missed():
-    assert "4.0 minutes, within" in describe_time(240, 5)
-    assert "1.5 OVER" in describe_time(390, 5)
+def test_a_run_ends_with_what_else_there_is_to_run_and_its_result():
+    results = [Result(Part("sample", [QUICK], PYTEST), passed=3)]
+
+    lines = list(describe_end(results, {"quick"}, 390))
+
+    assert "make test-slow" in lines[1]
+    assert lines[-1] == "3 passed, 0 failed in 6.5 minutes"
+
+
+def test_the_quick_tests_include_the_demo():
+    assert "tests/embedded/test_demo.py" in list_quick_files()
+
+
+def test_root_repeats_the_quick_tests_that_have_cases_for_root():
+    assert "tests/embedded/test_home.py" in list_slow_files(is_root=True)
 
 
 def test_a_quick_test_cannot_use_a_heavy_tool():
