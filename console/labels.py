@@ -13,7 +13,6 @@ from typing import Any
 from console.times import format_time
 from provisioning.conditions import TEXTS
 from provisioning.domain.enums import (
-    RELEASE_CHANGES,
     BackupReason,
     BackupState,
     Condition,
@@ -27,6 +26,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.releases import version_order
 from provisioning.domain.verdicts import Verdict
 from provisioning.errors import InMaintenance
+from provisioning.policy.kinds import KINDS, RELEASE_CHANGES
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail
 from tenants.roles import Permission, Role
 
@@ -45,6 +45,7 @@ LABELS: dict[str, Label] = {
     Phase.CREATING: Label("Creating", "moves"),
     Phase.UPDATING: Label("Updating", "moves"),
     Phase.HEALTHY: Label("Healthy", "runs"),
+    Phase.DEGRADED: Label("Degraded", "waits"),
     Phase.UNHEALTHY: Label("Unhealthy", "stops"),
     Phase.SUSPENDING: Label("Suspending", "moves"),
     Phase.SUSPENDED: Label("Suspended"),
@@ -62,26 +63,7 @@ LABELS: dict[str, Label] = {
     OperationState.SUCCEEDED: Label("Completed", "done"),
     OperationState.FAILED: Label("Failed", "stops"),
     OperationState.CANCELLED: Label("Cancelled"),
-    OperationKind.CREATE: Label("Create"),
-    OperationKind.UPDATE: Label("Update"),
-    OperationKind.SUSPEND: Label("Suspend"),
-    OperationKind.RESUME: Label("Resume"),
-    OperationKind.DELETE: Label("Delete"),
-    OperationKind.UNDO_DELETION: Label("Undo deletion"),
-    OperationKind.REVOKE_ACCESS: Label("Revoke access"),
-    OperationKind.CONTINUE: Label("Continue without the lost data"),
-    OperationKind.RESTART: Label("Restart"),
-    OperationKind.MOVE: Label("Move"),
-    OperationKind.RECOVER: Label("Recover"),
-    OperationKind.RESIZE: Label("Resize"),
-    OperationKind.UPGRADE: Label("Upgrade"),
-    OperationKind.DOWNGRADE: Label("Downgrade"),
-    OperationKind.BACK_UP: Label("Back up"),
-    OperationKind.RESTORE_BACKUP: Label("Restore backup"),
-    OperationKind.SET_ARCHIVE: Label("Set point-in-time recovery"),
-    OperationKind.START_NEW_ENGINE: Label("Start on the new engine"),
-    OperationKind.STOP_FORMER: Label("Stop the former engine"),
-    OperationKind.DELETE_FORMER: Label("Delete old data"),
+    **{kind: Label(declared.title) for kind, declared in KINDS.items()},
     BackupState.PENDING: Label("In progress", "moves"),
     BackupState.COMPLETED: Label("Completed", "done"),
     BackupState.REMOVING: Label("Deleting", "moves"),

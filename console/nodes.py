@@ -59,7 +59,10 @@ def describe_nodes(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | 
 
     if leadership is None:
         state, summary = _infer(cluster)
-        return NodeTable([describe(number, state) for number in numbers], summary)
+        missing = cluster.situation.health.missing_nodes if cluster.is_answering else ()
+        if missing:
+            state = "running"
+        return NodeTable([describe(it, "not_running" if it in missing else state) for it in numbers], summary)
     rows = [
         describe(number, "running", leadership[number]) if number in leadership else describe(number, "not_running")
         for number in sorted({*numbers, *leadership})
@@ -70,7 +73,6 @@ def describe_nodes(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | 
 
 
 def _infer(cluster: ClusterDetail) -> tuple[str, str]:
-    # Flowplane stores no state of single nodes. It knows that all are healthy when nothing is left to do.
     if cluster.is_available and is_true(cluster.conditions, ConditionType.UP_TO_DATE):
         return "running", "All are healthy."
     if cluster.phase is Phase.SUSPENDED:

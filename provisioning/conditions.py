@@ -11,6 +11,7 @@ from typing import Any
 
 from provisioning.domain.cells import HELD_BY_MONITORS
 from provisioning.domain.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
+from provisioning.domain.health import RESIZE_WITHOUT_NODE, Health, NodeState, describe_missing
 from provisioning.domain.history_losses import ALERTED_FOR, REPORTED_FOR, HistoryState
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import Action, RepairDrift
@@ -27,8 +28,11 @@ _NEW_WORK_REJECTED = "NewWorkRejected"
 MAX_REVOCATION_DELAY = timedelta(minutes=1)
 REVOCATION_UNDELIVERED = (
     "A revocation has not reached every node, so revoked tokens may still work. Flowplane keeps trying. "
-    "“Revoke access” restarts the nodes and ends all tokens. If this lasts, an operator must act."
+    "To end all tokens now, choose “Revoke access”, then suspend the cluster and resume it. If this lasts, an "
+    "operator must act."
 )
+_SERVES_WITHOUT = "The other nodes serve all partitions, but another failure may stop the cluster."
+_DISK_TOO_SMALL = "A node’s disk is smaller than the cluster’s size says. An operator must enlarge it."
 _NAMES = tuple(field.name for field in fields(Condition))
 # A condition's status, reason and message.
 _Entry = tuple[ConditionStatus, str, str]
@@ -62,6 +66,8 @@ TEXTS = {
     ConditionType.MANAGEABLE: ConditionText("Management port", "Reachable", "Unreachable"),
     ConditionType.REVOCATIONS_DELIVERED: ConditionText("Revocations", "Delivered", "Not delivered"),
     ConditionType.HISTORY_KEPT: ConditionText("History", "Complete", "Incomplete"),
+    ConditionType.NODES_HEALTHY: ConditionText("Nodes", "Healthy", "Degraded"),
+    ConditionType.DISKS_SIZED: ConditionText("Disks", "As sized", "Too small"),
 }
 
 
@@ -107,6 +113,29 @@ def derive(
         entries[ConditionType.REVOCATIONS_DELIVERED] = (ConditionStatus.FALSE, "NotDelivered", REVOCATION_UNDELIVERED)
     return tuple(
         Condition(kind, *entry, observed_generation=desired.spec_generation) for kind, entry in entries.items()
+    )
+
+
+def derive_nodes(
+    desired: DesiredCluster, observed: ObservedCluster | None, health: Health, *, is_changing: bool
+) -> tuple[Condition, ...]:
+    """Return `NodesHealthy` and `DisksSized`, each only if it is False. A change may restart a node without that."""
+    if observed is None or not health.serves:
+        return ()
+    entries = {}
+    missing = health.down_nodes if is_changing else health.missing_nodes
+    if missing:
+        cause = observed.last_exit if health.list_nodes(NodeState.FAULTY) else ""
+        advice = RESIZE_WITHOUT_NODE if health.is_short else ""
+        sentences = (describe_missing(missing), _SERVES_WITHOUT, observed.waits_for or cause, advice)
+        entries[ConditionType.NODES_HEALTHY] = "NodeMissing", " ".join(filter(None, sentences))
+    elif health.list_nodes(NodeState.SHORT) and not health.is_short and not is_changing:
+        entries[ConditionType.NODES_HEALTHY] = "NodeShortOfRoom", observed.waits_for
+    if observed.lacks_disk and not desired.is_resizing:
+        entries[ConditionType.DISKS_SIZED] = "DiskTooSmall", _DISK_TOO_SMALL
+    return tuple(
+        Condition(kind, ConditionStatus.FALSE, *entry, observed_generation=desired.spec_generation)
+        for kind, entry in entries.items()
     )
 
 
@@ -172,16 +201,23 @@ def code_of(condition: Condition) -> str:
     return re.sub(r"(?<!^)(?=[A-Z])", "_", condition.reason).lower()
 
 
-def is_engine_healthy(conditions: Sequence[Condition]) -> bool:
-    """Return whether the engine reported all its partitions healthy, even if clients cannot connect or start work."""
-    is_cut_off = any(condition.reason == _CLIENTS_CANNOT_CONNECT for condition in conditions)
-    return is_cut_off or is_answering(conditions)
+def health_to_json(health: Health, conditions: Sequence[Condition]) -> dict[str, Any]:
+    """Serialize a health value, with a mark of the conditions that were derived with it."""
+    return {**health.to_json(), "reason": _reason_of_available(conditions)}
 
 
-def is_answering(conditions: Sequence[Condition]) -> bool:
-    """Return whether clients reach all partitions, even if a shortage makes these reject new work."""
-    is_short = any(condition.reason == _NEW_WORK_REJECTED for condition in conditions)
-    return is_short or is_true(conditions, ConditionType.AVAILABLE)
+def read_health(stored: Mapping[str, Any] | None, conditions: Sequence[Condition]) -> Health:
+    """Parse a stored health value. A worker of a release before 0.5.0 writes only the conditions, which then count."""
+    reason = _reason_of_available(conditions)
+    with suppress(LookupError, TypeError, ValueError):
+        if stored is not None and stored["reason"] == reason:
+            return Health.from_json(stored)
+    is_short, is_cut_off = reason == _NEW_WORK_REJECTED, reason == _CLIENTS_CANNOT_CONNECT
+    return Health(is_short or is_cut_off or is_true(conditions, ConditionType.AVAILABLE), is_short, is_cut_off)
+
+
+def _reason_of_available(conditions: Sequence[Condition]) -> str:
+    return next((condition.reason for condition in conditions if condition.type is ConditionType.AVAILABLE), "")
 
 
 def message_of(conditions: Sequence[Condition], kind: ConditionType) -> str:

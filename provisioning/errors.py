@@ -279,6 +279,12 @@ class ResizeFailed(Permanent):
     code = "resize_failed"
 
 
+class DeadlineMissed(Permanent):
+    """A step of the operation took longer than its time limit. An operation that is still open needs an operator."""
+
+    code = "deadline_missed"
+
+
 class MoveTargetSilent(Temporary):
     """A move's new engine runs but does not respond. It may still be loading its data."""
 

@@ -13,6 +13,7 @@ from provisioning.domain import restarts
 from provisioning.domain.cells import cell_of, count_cells
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import StepKind
+from provisioning.domain.health import Health, assess, is_minority
 from provisioning.domain.spec import (
     STOP_GRACE_SECONDS,
     DesiredCluster,
@@ -157,21 +158,39 @@ Action = (
 )
 
 
-def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    """Return the single next action that brings `observed` closer to `desired`; None means converged."""
+def next_action(desired: DesiredCluster, observed: ObservedCluster, health: Health | None = None) -> Action | None:
+    """Return the single next action that brings `observed` closer to `desired`; None means converged.
+
+    Without `health`, the planner knows only this observation, in which no node has been down or hung for long.
+    """
     match desired.lifecycle:
         case Lifecycle.DELETED:
             if observed.exists:
                 return RemoveCluster()
             return FinishDeletion()
         case Lifecycle.SUSPENDED:
-            if observed.running:
-                return _stop_all(observed)
-            return None
+            return _plan_suspended(desired, observed)
         case Lifecycle.RUNNING:
-            return _plan_freeze(desired, observed) or _plan_running(desired, observed)
+            health = health or assess(desired, observed)
+            return _plan_freeze(desired, observed, health) or _plan_running(desired, observed, health)
         case _:
             assert_never(desired.lifecycle)
+
+
+def is_settled(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> bool:
+    """Return whether the open change is complete on the nodes that are left, although the planner tends the others."""
+    if observed.frozen_for or observed.data is not TaskState.DONE:
+        return False
+    return _runs_on_majority(desired, observed, health) and _plan_last_steps(desired, observed, health) is None
+
+
+def plan_backup(observed: ObservedCluster, health: Health) -> Action | None:
+    """Return the next action for the pending backup. A majority has every acknowledged record."""
+    if observed.backup is TaskState.DONE:
+        return None
+    if observed.backup is TaskState.RUNNING or not health.serves:
+        return Wait(StepKind.TAKE_BACKUP)
+    return TakeBackup()
 
 
 def is_applied(desired: DesiredCluster, observed: ObservedCluster) -> bool:
@@ -179,14 +198,13 @@ def is_applied(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     return all(node.responds and node.digest == desired.digest for node in _observed_nodes(desired.node_ids, observed))
 
 
-def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Return whether all desired nodes are healthy, so that one of them can be taken down."""
-    return observed.available and all(node.healthy for node in _observed_nodes(desired.node_ids, observed))
-
-
 def count_cells_with_data(desired: DesiredCluster, observed: ObservedCluster) -> int:
     """Return how many cells this observation shows to have data. None of them may start empty again."""
-    if is_applied(desired, observed) and is_steady(desired, observed):
+    if (
+        is_applied(desired, observed)
+        and observed.available
+        and all(observed.node(it).healthy for it in desired.node_ids)
+    ):
         return desired.size.cells
     count = len(desired.cells_with_data) if observed.available or desired.requires_data else 0
     count = max(count, count_cells(desired.size, observed.open_partitions))
@@ -198,14 +216,27 @@ def count_cells_with_data(desired: DesiredCluster, observed: ObservedCluster) ->
     return count
 
 
-def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+def _plan_suspended(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+    """Stop all nodes. Unreachable ones end when their machine is back, and cannot serve if they are a minority."""
+    running = [node for node in observed.nodes if node.running]
+    reachable = restarts.list_reachable(running)
+    if any(not node.stopping for node in running):
+        return _stop_nodes(running, StepKind.STOP_ENGINE)
+    if reachable:
+        return _stop_nodes(reachable, StepKind.STOP_ENGINE)
+    if is_minority(desired, [node.node_id for node in running]):
+        return None
+    return Wait(StepKind.STOP_ENGINE)
+
+
+def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action | None:
     """Freeze the engine for a move, or unfreeze an engine that no move needs frozen.
 
     The engine therefore serves again however its move has ended.
     """
     move_number = desired.placement.frozen_for
     if move_number:
-        if is_steady(desired, observed) and not observed.is_frozen_for(move_number):
+        if health.is_whole and not observed.is_frozen_for(move_number):
             return SetFreeze(0, move_number, StepKind.FREEZE)
         return None
     for node in observed.nodes:
@@ -215,7 +246,7 @@ def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster) -> Action |
     return None
 
 
-def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+def _plan_running(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action | None:
     if observed.drift and any(node.running and not node.stopping for node in observed.nodes):
         # Repair first. Drift can leave running nodes unreachable or exposed, and a repair needs no release or capacity.
         return RepairDrift()
@@ -223,15 +254,43 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
         return _plan_restore(observed)
     # A person's decision about lost data goes first. It is carried out within moments.
     is_ready = observed.release is ReleaseState.READY and desired.loss_accepted_at is None
+    if is_ready and (action := _plan_urgent_restart(desired, observed, health)):
+        return action
     if is_ready and (node := restarts.next_in_intact_cell(desired, observed)):
         return StopEngine((node.node_id,), StepKind.ROLLING_RESTART)
     # If a node has other data than desired, a restore is in progress. That restore replaces the surviving data too.
     if observed.data_loss is not None and all(node.has_desired_data for node in observed.nodes):
-        return _plan_after_loss(desired, observed, observed.data_loss)
-    return _plan_nodes(desired, observed)
+        return _plan_after_loss(desired, observed, health, observed.data_loss)
+    if _runs_on_majority(desired, observed, health):
+        action = _plan_last_steps(desired, observed, health)
+        if action is not None and not isinstance(action, Wait):
+            return action
+    return _plan_nodes(desired, observed, health)
 
 
-def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: DataLoss) -> Action:
+def _plan_urgent_restart(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action | None:
+    """Restart a node that hangs, or one that accepts revoked tokens. Neither waits until a node can be spared."""
+    if restarts.needs_full_restart(desired, observed) or observed.data_loss is not None:
+        return None
+    if (node_id := restarts.find_hung(desired, observed, health)) is not None:
+        return StopEngine((node_id,), StepKind.RESTART_HUNG)
+    if (node_id := restarts.next_to_revoke(desired, observed, health)) is not None:
+        return StopEngine((node_id,), StepKind.ROLLING_RESTART)
+    return None
+
+
+def _runs_on_majority(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> bool:
+    """Return whether all nodes but those that are down serve as desired, and the open change needs no more."""
+    # A single node that is short of room with a restore or a new size is better off with what it had before.
+    serves = health.serves and (observed.available or not desired.waits_for_all_cells)
+    if not desired.succeeds_with_majority or not serves:
+        return False
+    remaining = [node for node in health.nodes if not node.is_down]
+    outdated = restarts.list_outdated(desired, _observed_nodes((node.node_id for node in remaining), observed))
+    return not outdated and all(node.state.is_serving for node in remaining)
+
+
+def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, health: Health, loss: DataLoss) -> Action:
     """After most nodes have lost their data, wait for a person's decision and then carry it out.
 
     No further node of that cell is stopped meanwhile, because a node's memory may hold records that no disk has.
@@ -241,12 +300,12 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
     if is_accepted:
         # Another cell may be waiting for a decision of its own.
         nodes = [node for node in nodes if cell_of(desired.size, node.node_id) == loss.cell]
-    if stopping := [node for node in nodes if node.stopping]:
+    if stopping := [node for node in restarts.list_reachable(nodes) if node.stopping]:
         return _stop_nodes(stopping, StepKind.STOP_ENGINE)
     if is_accepted and loss.lacks_folders:
         return StartEngine(tuple(node.node_id for node in nodes), StepKind.CONTINUE)
     if absent := tuple(node.node_id for node in nodes if not node.running):
-        return StartEngine(_next_to_start(absent, desired, observed))
+        return StartEngine(_next_to_start(absent, desired, observed, health))
     if not is_accepted:
         return Wait(StepKind.AWAIT_HEALTHY)
     # A node that does not respond may be the one that was last told to continue, and may still be preparing its data.
@@ -255,50 +314,61 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
     return ContinueAfterLoss(loss.next_node, is_last=loss.surviving_nodes == (loss.next_node,))
 
 
-def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action | None:
     nodes = restarts.list_due_nodes(desired, observed)
-    running = [node for node in nodes if node.running]
+    running = restarts.list_reachable(nodes)
     outdated = restarts.list_outdated(desired, nodes)
     absent = tuple(node.node_id for node in nodes if not node.running)
     stopping = [node for node in running if node.stopping]
     if not outdated and not absent and not stopping:
         if len(nodes) < desired.size.nodes:
             return Wait(StepKind.ROLLING_RESTART)
-        return _plan_after_startup(desired, observed)
+        if not health.is_whole or not all(node.responds for node in nodes):
+            return Wait(StepKind.AWAIT_HEALTHY)
+        return _plan_last_steps(desired, observed, health)
     # Outdated nodes keep serving until their replacements are ready to start.
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
     if restarts.needs_full_restart(desired, observed):
-        return _stop_nodes(restarts.list_to_stop_together(desired, observed), StepKind.STOP_ENGINE)
+        return _plan_full_restart(desired, observed, health)
     step = _choose_start_step(desired, nodes)
     if stopping:
         if desired.size.replication_factor == 1:
             step = StepKind.STOP_ENGINE
         return _stop_nodes(stopping, step)
     if absent:
-        return StartEngine(_next_to_start(absent, desired, observed), step)
+        return StartEngine(_next_to_start(absent, desired, observed, health), step)
     next_node = restarts.next_to_replace(desired, observed)
     if next_node is None:
         return Wait(step)
     return StopEngine((next_node.node_id,), step)
 
 
-def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    """Return the next action for a cluster whose nodes all run with the desired configuration."""
-    if not is_steady(desired, observed) or not all(observed.node(node_id).responds for node_id in desired.node_ids):
+def _plan_full_restart(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action:
+    """Stop all nodes. A change that needs them all to start again does not begin while one is missing."""
+    nodes = restarts.list_to_stop_together(desired, observed)
+    has_begun = all(node.stopping for node in nodes)
+    if desired.waits_for_all_cells and health.missing_nodes and not has_begun and not any(it.is_single for it in nodes):
+        return Wait(StepKind.STOP_ENGINE)
+    return _stop_nodes(nodes, StepKind.STOP_ENGINE)
+
+
+def _plan_last_steps(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> Action | None:
+    """Return the next action for a cluster that serves with the desired configuration."""
+    if desired.is_resizing and observed.lacks_disk:
         return Wait(StepKind.AWAIT_HEALTHY)
-    if surplus := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
-        return RetireNodes(surplus)
+    surplus = [node for node in observed.nodes if node.node_id not in desired.node_ids]
+    if not all(node.is_unreachable for node in surplus):
+        return RetireNodes(tuple(node.node_id for node in surplus))
     # A backup of one cell may bring monitors. All its data is served then, and nobody may be there to delete them.
-    is_complete = observed.is_held_by_monitors(desired.size) and not desired.is_resizing
+    is_held = observed.is_held_by_monitors(desired.size) or bool(health.down_nodes)
     # Surplus nodes are retired first, because added partitions stay closed while any node runs fewer partitions.
-    if 0 < observed.open_partitions < desired.size.partitions and not is_complete:
+    if 0 < observed.open_partitions < desired.size.partitions and (desired.is_resizing or not is_held):
         return Wait(StepKind.AWAIT_HEALTHY)
-    if desired.backup is not None and observed.backup is not TaskState.DONE:
-        if observed.backup is TaskState.RUNNING:
-            return Wait(StepKind.TAKE_BACKUP)
-        return TakeBackup()
-    if observed.keeps_previous:
+    if desired.backup is not None and (action := plan_backup(observed, health)):
+        return action
+    # A node that responds but does not serve may be rebuilding its replica, and needs its earlier files until then.
+    if observed.keeps_previous and not any(observed.node(node_id).responds for node_id in health.down_nodes):
         return DiscardPrevious()
     return None
 
@@ -322,12 +392,14 @@ def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[
     return [observed.node(node_id) for node_id in node_ids]
 
 
-def _next_to_start(absent: NodeIds, desired: DesiredCluster, observed: ObservedCluster) -> NodeIds:
+def _next_to_start(absent: NodeIds, desired: DesiredCluster, observed: ObservedCluster, health: Health) -> NodeIds:
     """Return the nodes to start now.
 
     A region starts all of them or none. In a running cluster, nodes that have exited therefore go before new ones, for
-    which there may be no capacity. A cell that has to wait for its next start does not hold up the others.
+    which there may be no capacity. A cell that has to wait for its next start does not hold up the others,
+    and neither does a node that is down.
     """
+    absent = tuple(node_id for node_id in absent if node_id not in health.down_nodes) or absent
     absent = tuple(it for it in absent if cell_of(desired.size, it) not in desired.delayed_cells) or absent
     exited = tuple(node.node_id for node in observed.nodes if node.node_id in absent)
     if exited and observed.running:
@@ -341,10 +413,6 @@ def _choose_start_step(desired: DesiredCluster, nodes: list[ObservedNode]) -> St
     if any(node.running for node in nodes) and any(node.digest != desired.digest for node in started):
         return StepKind.ROLLING_RESTART
     return StepKind.START_ENGINE
-
-
-def _stop_all(observed: ObservedCluster) -> Action:
-    return _stop_nodes([node for node in observed.nodes if node.running], StepKind.STOP_ENGINE)
 
 
 def _stop_nodes(nodes: list[ObservedNode], step: StepKind) -> Action:

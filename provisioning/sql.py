@@ -22,6 +22,7 @@ from django.db.models.expressions import Combinable, DatabaseDefault
 from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
 
 from provisioning.domain.releases import MANAGED_PATTERN
+from provisioning.policy.kinds import SIDE_KINDS
 from tenants.actor import Actor
 
 # A cluster is quarantined after this many consecutive worker crashes.
@@ -53,6 +54,7 @@ SHARD = f"(get_byte(uuid_send(organization_id), 15) & {SHARDS - 1})"
 # This many workers can claim from one organization's backlog at once, each skipping the rows that others have locked.
 CLAIMERS = 8
 
+_IS_SIDE_OPERATION = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in SIDE_KINDS))
 _DUE = """
     due_at <= statement_timestamp() AND deleted_at IS NULL
     AND (lease_expires_at IS NULL OR lease_expires_at <= statement_timestamp())
@@ -108,9 +110,12 @@ claimed AS (
     FROM picked WHERE cluster.id = picked.id
     RETURNING cluster.*
 )
-SELECT {columns}, statement_timestamp(), operation.id, operation.kind, ARRAY(
+SELECT {columns}, statement_timestamp(), operation.id, operation.kind, operation.deadline_at, operation.timed_steps,
+ARRAY(
     SELECT kind FROM provisioning_operationstep WHERE operation_id = operation.id AND attempts > 0
-), backup.number, backup.reason
+), backup.number, backup.reason, EXISTS (
+    SELECT FROM provisioning_operation WHERE cluster_id = claimed.id AND state IN ('pending', 'running') AND {is_side}
+)
 FROM claimed
 JOIN tenants_audience AS audience ON audience.id = claimed.audience_id
 JOIN provisioning_region AS region ON region.slug = claimed.region_id
@@ -120,7 +125,7 @@ LEFT JOIN provisioning_release AS previous_release ON previous_release.version =
 LEFT JOIN provisioning_backup AS data_source ON data_source.id = claimed.data_source_id
 LEFT JOIN provisioning_backup AS backup ON backup.cluster_id = claimed.id AND backup.state = 'wanted'
 LEFT JOIN provisioning_operation AS operation
-    ON operation.cluster_id = claimed.id AND operation.state IN ('pending', 'running')
+    ON operation.cluster_id = claimed.id AND operation.state IN ('pending', 'running') AND NOT operation.{is_side}
 """
 
 BEGIN_ISOLATED = """
@@ -184,7 +189,7 @@ JOIN provisioning_plantype AS size ON size.slug = cluster.plan_type_id
 LEFT JOIN provisioning_backup AS data_source ON data_source.id = cluster.data_source_id
 LEFT JOIN LATERAL (
     SELECT id, kind FROM provisioning_operation WHERE cluster_id = cluster.id AND state IN ('pending', 'running')
-    LIMIT 1
+    ORDER BY {is_side}, created_at LIMIT 1
 ) AS operation ON true
 LEFT JOIN LATERAL (
     SELECT id, verified_at, recovery_seconds, loss_seconds FROM provisioning_backup
@@ -214,7 +219,7 @@ def parameters_of(actor: Actor) -> dict[str, Any]:
 
 
 def _format(statement: str, is_limited: bool, **parts: str) -> str:
-    return statement.format(within=_WITHIN if is_limited else "", **_ENGINES, **parts)
+    return statement.format(within=_WITHIN if is_limited else "", is_side=_IS_SIDE_OPERATION, **_ENGINES, **parts)
 
 
 def detail_statement(columns: str, *, is_limited: bool) -> str:
@@ -247,7 +252,10 @@ SELECT {columns}, statement_timestamp(), EXISTS (
     SELECT FROM provisioning_cluster AS other
     WHERE other.organization_id = operation.organization_id AND other.region_id = cluster.region_id
         AND other.deleted_at IS NULL AND other.lifecycle = 'running' AND other.id <> cluster.id
-), (SELECT kind FROM provisioning_operation WHERE cluster_id = cluster.id AND state IN ('pending', 'running'))
+), (
+    SELECT kind FROM provisioning_operation WHERE cluster_id = cluster.id AND state IN ('pending', 'running')
+    ORDER BY {is_side}, created_at LIMIT 1
+)
 FROM provisioning_operation AS operation
 JOIN provisioning_cluster AS cluster ON cluster.id = operation.cluster_id
 JOIN provisioning_region AS region ON region.slug = cluster.region_id
@@ -320,6 +328,7 @@ def claim_statement(columns: str, *, ttl: timedelta, by_id: bool, is_after_outag
     candidates = _BY_ID if by_id else _FAIR_CANDIDATES
     lease = f"interval '{ttl.total_seconds()} seconds'"
     return _CLAIM.format(
+        is_side=_IS_SIDE_OPERATION,
         candidates=candidates,
         columns=columns,
         max_crashes=MAX_WORKER_CRASHES,

@@ -17,8 +17,9 @@ from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import ClusterReading, FleetUpgrade, Installation, Operation, Release
-from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS, RELEASE_CHANGES
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.monitoring.survey import load_survey
+from provisioning.policy.kinds import RELEASE_CHANGES
 from tenants.admin.display import list_of
 
 BUSIEST_ROWS = 50

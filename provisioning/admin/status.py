@@ -25,7 +25,7 @@ from provisioning.monitoring.capacity import is_nearly_full
 from provisioning.selectors import OperationDetail
 from tenants.admin.display import badge
 
-_PHASE_TONES = {Phase.HEALTHY: "good", Phase.UNHEALTHY: "bad"}
+_PHASE_TONES = {Phase.HEALTHY: "good", Phase.DEGRADED: "bad", Phase.UNHEALTHY: "bad"}
 _VERDICTS = {
     Verdict.PROGRESSING: ("In progress", "neutral"),
     Verdict.SLOW: ("Slower than usual", "warning"),

@@ -148,13 +148,13 @@ class ClusterBackend(Protocol):
         """Give back what `reserve` still holds."""
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
-        """Write the configuration of these nodes and start those that are not running, all or none.
+        """Write the configuration of these nodes and start those that are not running.
 
         A node on another timeline than the desired one switches to the restored data. A node whose data was last
         written by another release keeps a copy for rollback. Until `discard_previous`, a start with the previous
         release or timeline uses the previous data.
 
-        Raises `NoCapacity` or `PortTaken` before starting anything.
+        Raises `NoCapacity` before starting anything. A fault of one replica does not keep the others from starting.
         """
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:

@@ -26,6 +26,8 @@ class ConditionType(StrEnum):
     MANAGEABLE = "Manageable"
     REVOCATIONS_DELIVERED = "RevocationsDelivered"
     HISTORY_KEPT = "HistoryKept"
+    NODES_HEALTHY = "NodesHealthy"
+    DISKS_SIZED = "DisksSized"
 
 
 class ConditionStatus(StrEnum):
@@ -54,6 +56,7 @@ class Phase(StrEnum):
     CREATING = "creating"
     UPDATING = "updating"
     HEALTHY = "healthy"
+    DEGRADED = "degraded"
     UNHEALTHY = "unhealthy"
     SUSPENDING = "suspending"
     SUSPENDED = "suspended"
@@ -117,10 +120,6 @@ class OperationKind(OpenEnum):
     DELETE_FORMER = "delete_former"
 
 
-# The operations that take a cluster to another region.
-MOVE_KINDS = (OperationKind.MOVE, OperationKind.RECOVER)
-
-
 class OperationState(StrEnum):
     """An operation's progress. The last three are final, except that a failed one can be retried."""
 
@@ -163,7 +162,9 @@ class StepKind(OpenEnum):
     SWITCH_REGION = "switch_region"
     UNFREEZE = "unseal"
     CONTINUE = "continue"
-    # Never stored as a step: a repair happens during whichever step is in progress.
+    DELIVER_REVOCATION = "revoke_tokens"
+    # These are never stored as steps: they happen during whichever step is in progress.
+    RESTART_HUNG = "restart_hung"
     REPAIR_DRIFT = "repair_drift"
 
 
@@ -190,13 +191,6 @@ class BackupReason(StrEnum):
     BEFORE_DOWNGRADE = "before_downgrade"
     POINT_IN_TIME = "point_in_time"
     FOR_MOVE = "for_move"
-
-
-# The operations that change a cluster's release, each with the reason of the backup that it takes first.
-RELEASE_CHANGES = {
-    OperationKind.UPGRADE: BackupReason.BEFORE_UPGRADE,
-    OperationKind.DOWNGRADE: BackupReason.BEFORE_DOWNGRADE,
-}
 
 
 class BackupState(OpenEnum):
@@ -294,6 +288,8 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.SWITCH_REGION: "Switch the address to the new region",
     StepKind.UNFREEZE: "Serve clients again",
     StepKind.CONTINUE: "Continue from the remaining data",
+    StepKind.DELIVER_REVOCATION: "Tell the nodes to reject earlier tokens",
+    StepKind.RESTART_HUNG: "Restart a node that has stopped responding",
     StepKind.REPAIR_DRIFT: "Repair changed objects",
 }
 
@@ -343,7 +339,7 @@ def summarize(
     *,
     lifecycle: Lifecycle,
     was_healthy: bool,
-    operation: OperationKind | None,
+    during: Phase | None,
     is_observed: bool = True,
     is_deleted: bool = False,
     is_down: bool = False,
@@ -352,13 +348,13 @@ def summarize(
     """Return the cluster's phase.
 
     Args:
-        operation: the kind of the open operation, if any.
+        during: the phase that the open operation declares, or None without one.
         was_healthy: the cluster has been available at some time.
         is_observed: the latest generation has been observed. Otherwise the conditions describe an older one.
         is_down: it is unavailable, and no planned pause explains that.
     """
     current = tuple(conditions)
-    is_converged = is_true(current, ConditionType.UP_TO_DATE) and (is_observed or operation is None)
+    is_converged = is_true(current, ConditionType.UP_TO_DATE) and (is_observed or during is None)
     if is_deleted:
         return Phase.DELETED
     if lifecycle is Lifecycle.DELETED:
@@ -368,15 +364,16 @@ def summarize(
     if is_converged and is_true(current, ConditionType.AVAILABLE):
         return Phase.HEALTHY
     # A new engine may serve before its creation is complete.
-    if not was_healthy or operation is OperationKind.CREATE:
+    if not was_healthy or during is Phase.CREATING:
         return Phase.CREATING
     if is_down and not is_true(current, ConditionType.AVAILABLE):
         return Phase.UNHEALTHY
-    if operation in (OperationKind.RESUME, OperationKind.UNDO_DELETION):
-        return Phase.RESUMING
     # An available engine is never shown as unhealthy, even with actions pending.
-    is_changing = operation is not None or is_true(current, ConditionType.AVAILABLE)
-    return Phase.UPDATING if is_changing else Phase.UNHEALTHY
+    if not is_true(current, ConditionType.AVAILABLE):
+        return during or Phase.UNHEALTHY
+    if any(condition.type is ConditionType.NODES_HEALTHY for condition in current):
+        return Phase.DEGRADED
+    return during or Phase.UPDATING
 
 
 class SleepReason(StrEnum):

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterable
 
-from provisioning.domain.cells import cell_of
+from provisioning.domain.cells import cell_of, log_nodes_of
+from provisioning.domain.health import Health
+from provisioning.domain.revocations import needs_restart_to_revoke
 from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, ObservedCluster, ObservedNode
 
 
@@ -25,13 +28,13 @@ def list_due_nodes(desired: DesiredCluster, observed: ObservedCluster) -> list[O
 
 def list_outdated(desired: DesiredCluster, nodes: list[ObservedNode]) -> list[ObservedNode]:
     """Return those of these nodes that run with other settings or other data than desired."""
-    return [node for node in nodes if node.running and (node.digest != desired.digest or not node.has_desired_data)]
+    return [node for node in list_reachable(nodes) if node.digest != desired.digest or not node.has_desired_data]
 
 
 def needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     """Return whether all nodes must stop before any restarts: they have no replicas, or cannot run side by side."""
     # Nodes that are still to be retired count too, because they take part in the cluster while they run.
-    running = [node for node in observed.nodes if node.running]
+    running = list_reachable(observed.nodes)
     if any(not node.has_desired_data for node in running):
         return True
     outdated = [node for node in running if node.digest != desired.digest]
@@ -47,7 +50,7 @@ def list_to_stop_together(desired: DesiredCluster, observed: ObservedCluster) ->
 
     None starts again until all have stopped, so the other cells keep serving while a node is overdue.
     """
-    running = [node for node in observed.nodes if node.running]
+    running = list_reachable(observed.nodes)
     overdue = [node for node in running if node.stopping and node.stopping_seconds >= STOP_GRACE_SECONDS]
     return overdue if overdue and desired.size.cells > 1 else running
 
@@ -99,10 +102,38 @@ def _choose(desired: DesiredCluster, observed: ObservedCluster, nodes: list[Obse
     return next((node for node in alone if node in outdated), None)
 
 
-def can_spare_node(desired: DesiredCluster, observed: ObservedCluster) -> bool:
-    """Return whether the cluster serves, and no node holds up a rolling restart."""
-    nodes = [observed.node(node_id) for node_id in desired.node_ids]
-    return observed.available and not _list_obstacles(desired, observed, nodes)
+def find_hung(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> int | None:
+    """Return a hung node whose restart loses nothing, or None.
+
+    Each acknowledged record is on a majority of its cell's disks, so any majority has them all. Unless a majority of
+    the disks is known to be there, the node's memory may hold the only copy of some records.
+    """
+    for hung in (node for node in health.nodes if node.is_hung):
+        members = [health.nodes[it] for it in log_nodes_of(desired.size, cell_of(desired.size, hung.node_id))]
+        if any(node.may_hold_only_copy for node in (hung, *members)):
+            continue
+        with_disk = [node for node in members if node.run and not observed.node(node.node_id).stopping]
+        if hung.is_missing or len(with_disk) > len(members) // 2:
+            return hung.node_id
+    return None
+
+
+def next_to_revoke(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> int | None:
+    """Return a node that must restart to end leaked tokens, even if its cell then pauses, or None.
+
+    A change that can be rolled back goes first, because it may be what keeps a node down.
+    """
+    if not desired.is_revoking or desired.waits_for_all_cells:
+        return None
+    if not health.serves or not all(node.state.is_serving or node.is_down for node in health.nodes):
+        return None
+    nodes = (node for node in observed.nodes if node.responds and needs_restart_to_revoke(desired, node))
+    return max((node.node_id for node in nodes), default=None)
+
+
+def list_reachable(nodes: Iterable[ObservedNode]) -> list[ObservedNode]:
+    """Return those of these nodes that run, except those whose stop will not end."""
+    return [node for node in nodes if node.running and not node.is_unreachable]
 
 
 def _list_obstacles(
@@ -110,9 +141,10 @@ def _list_obstacles(
 ) -> list[ObservedNode]:
     """Return those of these nodes that hold up a rolling restart.
 
-    A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
-    short together, and the resize is their cure. A size with more partitions never has less memory or disk.
+    All nodes store the same data, so they run short of memory or disk together. They still form a majority, and may
+    restart for a resize that cures them, or for one that takes a cancelled resize back. Any other change waits, because
+    such a node may not start again. A size with more partitions never has less memory or disk.
     """
     is_growing = desired.gains_room or 0 < observed.open_partitions < desired.size.partitions
-    # A node whose folder was deleted, or that is cut off from other cells, has caught up too. It reports no fault.
-    return [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up and node.has_fault))]
+    may_be_short = is_growing or (desired.is_resizing and desired.succeeds_with_majority)
+    return [node for node in nodes if not (node.healthy or (may_be_short and node.is_short))]

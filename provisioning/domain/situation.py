@@ -16,6 +16,7 @@ from provisioning.domain.enums import (
     PauseReason,
     StepKind,
 )
+from provisioning.domain.health import Health
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.start_backoff import StartBackoff
@@ -45,11 +46,13 @@ class Rollout:
         is_committed: the engine was healthy, and its rollback data is being deleted.
         has_failed_irreversibly: an upgrade failed and cannot be rolled back. Only a restore depends on this, and it
             costs two queries, so only `selectors.load_situation` sets it.
+        has_restarted: a node has started with the new release or data.
     """
 
     previous_release: str = ""
     is_committed: bool = False
     has_failed_irreversibly: bool = False
+    has_restarted: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,14 +88,13 @@ class Situation:
     """Everything about one cluster that decides whether something may be done to it now.
 
     Attributes:
-        is_available: the engine reported all its partitions healthy.
         is_temporary: the cluster is a restore test's copy.
         is_archiving: its point-in-time recovery is on.
         is_growing: a resize that adds partitions or replicas may still go back.
         is_recovering: it has not served yet in the region to which it was recovered.
         has_switched: its latest change is a move that has made the target its region.
         has_store: the installation has a backup store.
-        operation: the kind of the open operation, if any.
+        operation: the kind of the open change, or else of an operation that could run beside one.
         former_engine: None if the cluster has always run on Flowplane's own engine.
     """
 
@@ -102,7 +104,7 @@ class Situation:
     rollout: Rollout | None = None
     pause_reason: PauseReason = PauseReason.NONE
     region: RegionStatus = RegionStatus()
-    is_available: bool = False
+    health: Health = field(default_factory=Health)
     is_protected: bool = False
     is_suspended_by_operator: bool = False
     is_temporary: bool = False
@@ -180,6 +182,14 @@ class BackupSituation:
     is_being_tested: bool = False
     is_another_being_tested: bool = False
     is_suspended_by_operator: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Deadline:
+    """When an operation's current step must end, and the steps whose time has already started."""
+
+    at: datetime | None = None
+    timed_steps: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

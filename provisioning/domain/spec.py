@@ -18,6 +18,8 @@ from provisioning.domain.releases import Feature, supports
 
 # A node writes a snapshot when it stops. After this time it is killed, which loses no data.
 STOP_GRACE_SECONDS = 30.0
+# A node that is still there this long after its stop cannot be reached, as on a lost machine.
+UNREACHABLE_SECONDS = 3 * STOP_GRACE_SECONDS
 # An engine that archives its log extends the archive this often.
 ARCHIVE_INTERVAL_SECONDS = 60
 # The CPU share of a node whose size names none, as in the engine's chart. Digests omit it, so it must never change.
@@ -176,6 +178,8 @@ class DesiredCluster:
         waits_for_all_cells: no node is replaced while any cell is broken, as in a change that may be rolled back.
         is_resizing: a resize is open, which is complete only when all partitions take instances.
         gains_room: that resize gives each node more memory or disk, and less of neither.
+        succeeds_with_majority: the open change, if there is one, does not wait for nodes that are down or short.
+        is_revoking: a revocation of all tokens is open.
     """
 
     cluster_id: UUID
@@ -205,6 +209,8 @@ class DesiredCluster:
     waits_for_all_cells: bool = False
     is_resizing: bool = False
     gains_room: bool = False
+    succeeds_with_majority: bool = False
+    is_revoking: bool = False
 
     @property
     def digest(self) -> str:
@@ -320,6 +326,16 @@ class ObservedNode:
     may_hold_only_copy: bool = False
     lacks_disk: bool = False
 
+    @property
+    def is_short(self) -> bool:
+        """Whether it serves, but rejects new work for lack of memory or disk."""
+        return self.responds and self.has_caught_up and self.has_fault and not self.may_hold_only_copy
+
+    @property
+    def is_unreachable(self) -> bool:
+        """Whether it outlasts its stop, and even being killed."""
+        return self.stopping and self.stopping_seconds >= UNREACHABLE_SECONDS
+
 
 @dataclass(frozen=True, slots=True)
 class NodeExit:
@@ -419,6 +435,11 @@ class ObservedCluster:
     def running(self) -> bool:
         """Whether any node is running."""
         return any(node.running for node in self.nodes)
+
+    @property
+    def lacks_disk(self) -> bool:
+        """Whether a node that responds has a smaller volume than the desired size says."""
+        return any(node.lacks_disk and node.responds for node in self.nodes)
 
     @property
     def frozen_for(self) -> int:

@@ -41,7 +41,7 @@ def record_former_observation(
         if not observed.has_successor:
             fields["pause_reason"] = PauseReason.NONE.value
     held_lease = Cluster.objects.release_lease(row, due_in_seconds=due_in_seconds, **fields)
-    if held_lease and (inputs.open_operation_id or inputs.desired.backup):
+    if held_lease and (inputs.open_operation_id or inputs.side_operations or inputs.desired.backup):
         supersede_operations(row, error_code=Unmanaged.code, message=Unmanaged.of(row.release_id).message)
 
 

@@ -14,7 +14,7 @@ from provisioning.errors import (
     TemporaryCluster,
 )
 from provisioning.policy import Change
-from provisioning.policy.rules import able_to_archive, no_rollout, unprotected
+from provisioning.policy.rules import able_to_archive, unprotected
 
 
 def refusal(change: Change, situation: Situation) -> ControlPlaneError | None:
@@ -68,7 +68,7 @@ def _former_data_deletable(situation: Situation) -> ControlPlaneError | None:
     # The new engine keeps starting regardless, and may be waiting for the disk space that this frees.
     is_busy = situation.operation not in (None, OperationKind.START_NEW_ENGINE)
     busy = OperationInProgress("The cluster is being changed. Wait until that is completed, then delete the old data.")
-    return unprotected(situation) or no_rollout(situation) or (busy if is_busy else None)
+    return unprotected(situation) or (busy if is_busy else None)
 
 
 def _is_former_data_deleted(situation: Situation) -> bool:

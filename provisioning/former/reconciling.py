@@ -14,7 +14,7 @@ from provisioning.errors import FormerEngineRestarted
 from provisioning.executor import ActionResult
 from provisioning.former import observations
 from provisioning.models import Cluster, Region
-from provisioning.planner import Action, DeleteFormerData, StopFormerEngine
+from provisioning.planner import Action, DeleteFormerData, StopFormerEngine, Wait
 from provisioning.services import ReconcileResult
 
 # Former engines are polled, not watched: the interval, and the approximate number of requests per observation.
@@ -45,7 +45,8 @@ def choose_action(inputs: read.ReconcileInput, plan: Callable[[], Action | None]
     is_first_try = inputs.situation.operation is OperationKind.DELETE_FORMER and not (
         inputs.attempts.tried_steps or row.failures
     )
-    return DeleteFormerData() if action is None or is_first_try or not row.release.is_managed else action
+    is_idle = action is None or isinstance(action, Wait)
+    return DeleteFormerData() if is_idle or is_first_try or not row.release.is_managed else action
 
 
 def check_stopped(row: Cluster, backend: ClusterBackend, action: Action) -> None:

@@ -136,6 +136,11 @@ class Size(models.Model):
     def __str__(self) -> str:
         return self.name
 
+    def has_more_room_than(self, other: Size) -> bool:
+        """Return whether a node has more memory or disk than with another size, and less of neither."""
+        changes = (self.memory_mib - other.memory_mib, self.disk_mib - other.disk_mib)
+        return min(changes) >= 0 and max(changes) > 0
+
     @property
     def cpu_cores(self) -> float:
         """A node's CPU share in cores."""

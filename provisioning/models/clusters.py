@@ -14,8 +14,10 @@ from django.db import connection, models
 from django.db.models import ExpressionWrapper, F, OuterRef, Q, Subquery
 from django.db.models.functions import Coalesce, Now
 
+from provisioning import conditions as derived
 from provisioning import sql
 from provisioning.domain.enums import BackupDamage, BackupReason, BackupState, FormerState, PauseReason, Stage
+from provisioning.domain.health import Health
 from provisioning.domain.layouts import DataLayout, growth_of
 from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
 from provisioning.domain.situation import is_observe_only
@@ -265,6 +267,7 @@ class Cluster(OwnedByOrganization):
 
     observed_generation = models.PositiveIntegerField(default=0)
     conditions = models.JSONField(default=list)
+    stored_health = models.JSONField(null=True, editable=False, db_column="health")
     # What webhooks were told last.
     is_announced_unhealthy = models.BooleanField(default=False, db_default=False, editable=False)
     was_healthy = models.BooleanField(default=False)
@@ -325,6 +328,11 @@ class Cluster(OwnedByOrganization):
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def health(self) -> Health:
+        """Its health at the last reconciliation."""
+        return derived.read_health(self.stored_health, derived.from_json(self.conditions))
 
     @property
     def is_observe_only(self) -> bool:
@@ -494,7 +502,7 @@ def _build_claimed_cluster(values: Sequence[Any]) -> Cluster:
     cluster, *related = (cast(Any, sql.read_instance(model, rest)) for _, model in _CLAIMED)
     for (name, _), row in zip(_CLAIMED[1:], related, strict=True):
         setattr(cluster, name, row)
-    for name in ("now", "open_operation_id", "open_operation_kind", "tried_steps"):
+    for name in ("now", "open_operation_id", "open_operation_kind", "deadline_at", "timed_steps", "tried_steps"):
         setattr(cluster, name, next(rest))
-    cluster.pending_backup_number, cluster.pending_backup_reason = rest
+    cluster.pending_backup_number, cluster.pending_backup_reason, cluster.has_side_operations = rest
     return cast(Cluster, cluster)

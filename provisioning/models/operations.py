@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import uuid
 
+from django.contrib.postgres.fields import ArrayField
 from django.db import models
 from django.db.models import Q
 from django.db.models.functions import Now
@@ -16,9 +17,15 @@ from provisioning.domain.enums import (
     StepState,
     label_of,
 )
+from provisioning.domain.situation import Deadline
 from provisioning.models.choices import choices_of
 from provisioning.models.clusters import Cluster
+from provisioning.policy.kinds import SIDE_KINDS
 from tenants.models import OwnedByOrganization
+
+_IS_OPEN = Q(state__in=[state.value for state in OPEN_STATES])
+# A cluster has at most one open change, and beside it one open operation of each of these kinds.
+IS_SIDE_OPERATION = Q(kind__in=[kind.value for kind in SIDE_KINDS])
 
 
 class Operation(OwnedByOrganization):
@@ -43,14 +50,16 @@ class Operation(OwnedByOrganization):
     error_code = models.CharField(max_length=40, blank=True)
     error_message = models.TextField(blank=True)
     attempts = models.PositiveSmallIntegerField(default=1)
+    # See `Deadline`. None until a worker has begun, and while the operation waits for a date or an operator's pause.
+    deadline_at = models.DateTimeField(null=True, blank=True, editable=False, verbose_name="deadline")
+    timed_steps = ArrayField(models.CharField(max_length=16), default=list, db_default=[], editable=False)
 
     class Meta:
         constraints = [
             models.UniqueConstraint(
-                fields=["cluster"],
-                condition=Q(state__in=[state.value for state in OPEN_STATES]),
-                name="operation_one_open",
-            )
+                fields=["cluster"], condition=_IS_OPEN & ~IS_SIDE_OPERATION, name="operation_one_change"
+            ),
+            models.UniqueConstraint(fields=["cluster", "kind"], condition=_IS_OPEN, name="operation_one_of_kind"),
         ]
         indexes = [
             models.Index(fields=["organization", "-created_at", "-id"], name="operation_newest_first"),
@@ -62,6 +71,11 @@ class Operation(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"{label_of(self.kind)}: {self.cluster}"
+
+    @property
+    def deadline(self) -> Deadline:
+        """The time limit of its current step."""
+        return Deadline(self.deadline_at, tuple(self.timed_steps))
 
 
 class OperationStep(OwnedByOrganization):

@@ -57,18 +57,16 @@ from provisioning.models import (
     Release,
 )
 from provisioning.monitoring import capacity, installation, stores
+from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
 
-RELEASE_CHANGES = (OperationKind.UPGRADE, OperationKind.DOWNGRADE)
 # A verdict needs an operation's steps and its organization's history, so only the oldest without an error get one.
 MAX_VERDICTS = 200
 RESTARTS_PER_HOUR = 3
 FAILURES_IN_A_ROW = 3
-# A rolling restart lacks one node by design. After this time, that node is probably not coming back.
-MAX_ROLLING_RESTART = timedelta(minutes=5)
 _HOUR, _DAY = timedelta(hours=1), timedelta(days=1)
 
 _REGION_PATHS: dict[type[Model], str] = {
@@ -107,17 +105,18 @@ def problem_of(row: Cluster) -> str:
     return messages.get(ConditionType.STALLED) or messages.get(ConditionType.AVAILABLE, "")
 
 
+def _message_of(row: Cluster, kind: ConditionType) -> str:
+    return conditions.message_of(conditions.from_json(row.conditions), kind)
+
+
 def _pending_action_of(row: Cluster) -> str:
     """Return what the reconciler does or waits for, or "" if the cluster is up to date."""
-    return conditions.message_of(conditions.from_json(row.conditions), ConditionType.UP_TO_DATE)
+    return _message_of(row, ConditionType.UP_TO_DATE)
 
 
 _STALLED = [{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}]
 _AVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
 IS_UNMANAGEABLE = Q(conditions__contains=[{"type": ConditionType.MANAGEABLE, "status": ConditionStatus.FALSE}])
-_AWAITS_NODE = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "AwaitHealthy"}]) | Q(
-    conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "StartEngine"}]
-)
 
 
 def _open_operation() -> QuerySet[Operation]:
@@ -142,9 +141,7 @@ def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
 
 def _degraded(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select clusters that serve without one of their nodes. The next failure may stop them."""
-    recent = _open_operation().filter(created_at__gt=Now() - MAX_ROLLING_RESTART)
-    is_rolling = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "RollBrokers"}])
-    lacks_node = _AWAITS_NODE | (is_rolling & ~Exists(recent))
+    lacks_node = Q(conditions__contains=[{"type": ConditionType.NODES_HEALTHY}])
     return expected_to_serve(rows).filter(lacks_node, conditions__contains=_AVAILABLE)
 
 
@@ -248,10 +245,18 @@ OPERATOR_ALERTS = {
         "Data lost on most nodes",
         Cluster,
         lambda rows: rows.managed().filter(lifecycle=Lifecycle.RUNNING, data_loss__isnull=False),
-        lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
+        lambda row: _message_of(row, ConditionType.AVAILABLE),
         is_urgent=True,
     ),
-    "degraded": OperatorAlert("Serving with an unhealthy node", Cluster, _degraded, _pending_action_of),
+    "degraded": OperatorAlert(
+        "Serving with an unhealthy node", Cluster, _degraded, lambda row: _message_of(row, ConditionType.NODES_HEALTHY)
+    ),
+    "small_disk": OperatorAlert(
+        "Disk smaller than its size",
+        Cluster,
+        lambda rows: rows.managed().filter(conditions__contains=[{"type": ConditionType.DISKS_SIZED}]),
+        lambda row: _message_of(row, ConditionType.DISKS_SIZED),
+    ),
     "stalled": OperatorAlert(
         "Stalled", Cluster, lambda rows: rows.managed().filter(conditions__contains=_STALLED), problem_of
     ),
@@ -270,7 +275,7 @@ OPERATOR_ALERTS = {
         "Management port unreachable",
         Cluster,
         lambda rows: rows.managed().filter(IS_UNMANAGEABLE),
-        lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.MANAGEABLE),
+        lambda row: _message_of(row, ConditionType.MANAGEABLE),
         is_urgent=True,
     ),
     "revocation": OperatorAlert(
@@ -284,7 +289,7 @@ OPERATOR_ALERTS = {
         "History paused or lost",
         Cluster,
         _losing_history,
-        lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.HISTORY_KEPT),
+        lambda row: _message_of(row, ConditionType.HISTORY_KEPT),
     ),
     "certificate": OperatorAlert("Certificate expiring", Cluster, _certificate_due, _pending_action_of),
     "cleanup": OperatorAlert(
@@ -328,6 +333,12 @@ OPERATOR_ALERTS = {
         lambda row: f"It is on {row.release_id}. Only its owner can move it to the new engine.",
     ),
     "operations": OperatorAlert("Stuck or slow operations", Operation, _stuck),
+    "deadline": OperatorAlert(
+        "Operations past their deadline",
+        Operation,
+        lambda rows: rows.filter(state__in=OPEN_STATES, deadline_at__lt=Now()),
+        is_urgent=True,
+    ),
     "upgrade_failed": OperatorAlert(
         "Upgrades failed in 24 h",
         Operation,
@@ -416,7 +427,7 @@ OPERATOR_ALERTS = {
 def unfinished(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     """Return open operations and failed ones that were not superseded, except deletions in their undo window."""
     later = Operation.objects.filter(cluster=OuterRef("cluster"), created_at__gt=OuterRef("created_at"))
-    later = later.exclude(kind=OperationKind.UPDATE)  # a new name or schedule does not fix a failure
+    later = later.exclude(kind__in=SIDE_KINDS)  # a new name or a backup does not fix a failure
     has_failed = Q(~Exists(later), state=OperationState.FAILED, spec_generation=F("cluster__spec_generation"))
     window = OperationStep.objects.filter(operation=OuterRef("pk"), kind=StepKind.UNDO_WINDOW, state=StepState.RUNNING)
     in_undo_window = Q(Exists(window), error_code="", cluster__delete_after__gt=Now())

@@ -14,7 +14,6 @@ from provisioning.policy.actions import (
     maintenance_refusal,
     may_run_while_stalled,
     pause_refusal,
-    rolls_back,
     waiting_reason,
 )
 from provisioning.policy.archives import (
@@ -40,7 +39,6 @@ from provisioning.policy.changes import (
     scopes_refusal,
 )
 from provisioning.policy.operations import (
-    ROLLOUT_KINDS,
     Control,
     can_undo,
     control_refusal,
@@ -55,7 +53,6 @@ __all__ = [
     "DEFAULT_ARCHIVE_DAYS",
     "MAX_ARCHIVE_DAYS",
     "PAUSED_SECONDS",
-    "ROLLOUT_KINDS",
     "BackupUse",
     "Change",
     "Control",
@@ -81,7 +78,6 @@ __all__ = [
     "permission_for_change",
     "permission_for_control",
     "release_refusal",
-    "rolls_back",
     "scopes_refusal",
     "second_backup_refusal",
     "time_refusal",

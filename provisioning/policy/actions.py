@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
 from provisioning.domain.availability import MAX_KNOWN_FAULT
 from provisioning.domain.cells import cell_of
-from provisioning.domain.enums import MOVE_KINDS, RELEASE_CHANGES, OperationKind, PauseReason, StepKind
+from provisioning.domain.enums import OperationKind, PauseReason, StepKind
+from provisioning.domain.health import Health, NodeState, describe_missing
 from provisioning.domain.placement import format_minute
 from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
@@ -39,16 +40,16 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.cells import growth_refusal, unrecorded_cell, unrequested_removal
-from provisioning.policy.operations import ROLLOUT_KINDS
+from provisioning.policy.kinds import declaration_of
 
 # A cluster that waits for an operator is checked this often, in case the cause has gone away.
 PAUSED_SECONDS = 60.0
 
 # A rollout is rolled back after this many failed starts.
 MAX_ROLLOUT_STARTS = 3
+# A restore is rolled back if the region has not launched a node this long after the others.
+MAX_LAUNCH_SECONDS = 120.0
 
-# These put an engine into a region, so their success says that it is isolated from the other tenants there.
-_PLACING_KINDS = (OperationKind.CREATE, OperationKind.START_NEW_ENGINE, *MOVE_KINDS)
 
 _PAUSE_MESSAGES = {
     PauseReason.STALE_DATABASE: (
@@ -70,12 +71,20 @@ class Reconciliation:
     observed: ObservedCluster
     attempts: Attempts
     resize: PendingResize | None = None
+    health: Health = field(default_factory=Health)
+
+    @property
+    def keeps_more_memory(self) -> bool:
+        """Whether an unhealthy engine keeps its size. Less memory would not cure it, and may no longer suffice."""
+        adds_memory = self.resize is not None and self.resize.added_memory_mib > 0
+        has_arrived = planner.is_applied(self.desired, self.observed) and not self.observed.lacks_disk
+        return adds_memory and has_arrived and not self.is_rollout
 
     @property
     def is_rollout(self) -> bool:
         """Whether the open operation is an upgrade, downgrade or restore that can still be rolled back."""
         rollout = self.situation.rollout
-        return rollout is not None and not rollout.is_committed and self.situation.operation in ROLLOUT_KINDS
+        return rollout is not None and not rollout.is_committed and declaration_of(self.situation.operation).is_rollout
 
 
 def waiting_reason(situation: Situation) -> str:
@@ -109,65 +118,67 @@ def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError |
     if action.step is StepKind.UNFREEZE:  # a maintenance that interrupts a move must not keep clients waiting
         return pause_refusal(known.situation)
     return (
-        _maintenance_or_pause(known.situation)
+        maintenance_or_pause(known.situation)
         or _harm_to_cells(action, known)
-        or _refusal_by_action(action, known)
         or _too_small(known)
         or _lasting_fault(known)
-        or _missed_deadline(known)
+        or _refusal_by_action(action, known)
     )
 
 
 def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     """Return whether an action maintains a stalled cluster, which otherwise waits for a user.
 
-    A node that exits is restarted while the others are serving. Drift is repaired even if the engine is unavailable,
-    because network rules also protect one that fails to start.
+    A node that exits or hangs is restarted while the others are serving. Drift is repaired even if the engine is
+    unavailable, because network rules also protect one that fails to start.
     """
     existing = {node.node_id for node in known.observed.nodes}
     is_restart = isinstance(action, StartEngine) and existing.issuperset(action.node_ids)
+    if isinstance(action, StopEngine) and known.desired.lifecycle is Lifecycle.RUNNING:
+        is_kill = all(known.observed.node(node_id).stopping for node_id in action.node_ids)
+        is_restart = is_kill or action.step is StepKind.RESTART_HUNG
     # A cell that waits for a person must not keep the other cells down.
     others_serve = known.observed.available or (known.desired.size.cells > 1 and known.desired.requires_data)
     is_upkeep = isinstance(action, RepairDrift) or action.step is StepKind.UNFREEZE or (is_restart and others_serve)
-    return is_upkeep and _maintenance_or_pause(known.situation) is None and _harm_to_cells(action, known) is None
+    return is_upkeep and maintenance_or_pause(known.situation) is None and _harm_to_cells(action, known) is None
 
 
 def find_backoff(action: Action, known: Reconciliation) -> CellStarts | None:
     """Return the recent starts for which an action has to wait, or None. A start waits only for its own cells."""
     size = known.desired.size
     node_ids = action.node_ids if isinstance(action, StartEngine) else known.desired.node_ids
+    # The starts of a node that is down must not delay the first start of the node that the majority needs.
+    if known.health.down_nodes and any(node.has_just_stopped for node in known.health.nodes):
+        return None
     return known.attempts.backoff.find_wait((cell_of(size, node_id) for node_id in node_ids), known.attempts.now)
 
 
 def may_skip_repair(error: ControlPlaneError, known: Reconciliation, *, is_leaving: bool) -> bool:
     """Return whether the open operation goes on although a repair of drift has failed with this error.
 
-    A region that refuses a repair would also refuse to start a node that was stopped. Then only the operations go on
-    that restart nothing. `is_leaving` says that the drift is in the region from which the cluster is moving away.
+    A region that refuses a repair would also refuse to start a node that was stopped. Then only a move goes on, which
+    restarts nothing. `is_leaving` says that the drift is in the region from which the cluster is moving away.
     """
     operation = known.situation.operation
-    if operation is None or isinstance(error, Fenced) or _maintenance_or_pause(known.situation):
+    if operation is None or isinstance(error, Fenced) or maintenance_or_pause(known.situation):
         return False
-    if is_leaving or operation is OperationKind.BACK_UP:
+    if is_leaving:
         return True
-    if known.observed.may_lack_isolation and operation in _PLACING_KINDS:
+    if known.observed.may_lack_isolation and declaration_of(operation).places_engine:
         return False
     return isinstance(error, RepairLimitReached) or (operation is OperationKind.MOVE and isinstance(error, Permanent))
-
-
-def rolls_back(known: Reconciliation) -> bool:
-    """Return whether a permanent failure now would roll the open operation back."""
-    return known.is_rollout
 
 
 def has_known_fault(known: Reconciliation) -> bool:
     """Return whether the clients of a rollout or resize wait because of a fault, rather than a slow start."""
     observed = known.observed
-    if observed.available or _keeps_more_memory(known):
+    if observed.available or known.keeps_more_memory:
         return False
     if observed.data_loss is not None:
         # A rollout blocks both cures. Nodes on other data belong to a restore, which is one of them.
         return known.is_rollout and all(node.has_desired_data for node in observed.nodes)
+    if _list_unstartable_nodes(known):
+        return True
     # The change may be meant to cure the fault of a node that it has not restarted yet.
     restarted = [node for node in observed.nodes if node.digest == known.desired.digest and node.has_desired_data]
     # A node may be short of memory only while it reads its data, and the shortage does not delay that.
@@ -175,7 +186,21 @@ def has_known_fault(known: Reconciliation) -> bool:
     return known.attempts.rollout_deadline is not None and has_fault
 
 
-def _maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
+def _list_unstartable_nodes(known: Reconciliation) -> list[int]:
+    """Return the nodes for which a restore waits in vain. Restored data needs all nodes before it is served."""
+    if not known.is_rollout or known.desired.requires_data:
+        return []
+    others_wait = bool(known.health.list_nodes(NodeState.WAITING))
+    return [
+        node.node_id
+        for node in known.health.nodes
+        if node.state is NodeState.UNREACHABLE
+        or (others_wait and not node.run and node.silent_seconds >= MAX_LAUNCH_SECONDS)
+    ]
+
+
+def maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
+    """Return the refusal of every action that an operator's maintenance or review holds back, or None."""
     return maintenance_refusal(situation) or pause_refusal(situation)
 
 
@@ -220,9 +245,9 @@ def _refusal_by_action(action: Action, known: Reconciliation) -> ControlPlaneErr
         case Wait(StepKind.AWAIT_HEALTHY) if observed.damage:
             return _damage_error(known)
         case Wait(StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART) if (
-            attempts.rollout_deadline and observed.failed_starts >= MAX_ROLLOUT_STARTS
+            _counts_starts(known) and observed.failed_starts >= MAX_ROLLOUT_STARTS
         ):
-            return _rollout_error(known, observed.last_exit)
+            return rollout_error(known, observed.last_exit)
         case _:
             return None
 
@@ -281,8 +306,8 @@ def _start_refusal(action: StartEngine, known: Reconciliation) -> ControlPlaneEr
     if observed.damage and has_tried and not (observed.damaged_cells and has_intact_node):
         return _damage_error(known)
     reason = observed.last_exit or _EARLY_EXIT
-    if attempts.rollout_deadline is not None and attempts.starts >= MAX_ROLLOUT_STARTS:
-        return _rollout_error(known, reason)
+    if _counts_starts(known) and attempts.starts >= MAX_ROLLOUT_STARTS:
+        return rollout_error(known, reason)
     starts = find_backoff(action, known)
     if starts is None:
         return None
@@ -291,10 +316,20 @@ def _start_refusal(action: StartEngine, known: Reconciliation) -> ControlPlaneEr
     return EngineCrashLoop(message, retry_after_seconds=seconds, attempts=starts.count)
 
 
+def _counts_starts(known: Reconciliation) -> bool:
+    """Return whether failed starts end the change. They do not if it may succeed without the node that fails."""
+    health = known.health
+    if known.is_rollout:
+        may_succeed = health.serves
+    else:
+        may_succeed = bool(health.down_nodes) and set(health.list_nodes(NodeState.FAULTY)) <= set(health.down_nodes)
+    return known.attempts.rollout_deadline is not None and not (known.desired.succeeds_with_majority and may_succeed)
+
+
 def _damage_error(known: Reconciliation) -> Permanent:
     """Return the error for damaged data. It is permanent, because neither waiting nor a restart helps."""
     if known.is_rollout:
-        return _rollout_error(known, known.observed.damage)
+        return rollout_error(known, known.observed.damage)
     return DataDamaged(
         f"{known.observed.damage} The files are kept for an operator to examine. Restore a backup into this cluster. "
         "Without a backup, suspend the cluster, have an operator repair its files, and resume it; or delete it."
@@ -313,24 +348,9 @@ def _lasting_fault(known: Reconciliation) -> Permanent | None:
     since = known.attempts.failing_since
     if since is None or known.attempts.now - since < MAX_KNOWN_FAULT or not has_known_fault(known):
         return None
-    return _rollout_error(known, known.observed.waits_for)
-
-
-def _keeps_more_memory(known: Reconciliation) -> bool:
-    """Return whether an unhealthy engine keeps its size. Less memory would not cure it, and may no longer suffice."""
-    adds_memory = known.resize is not None and known.resize.added_memory_mib > 0
-    return adds_memory and not known.is_rollout and planner.is_applied(known.desired, known.observed)
-
-
-def _missed_deadline(known: Reconciliation) -> Permanent | None:
-    if known.situation.region.unreachable_since is not None:
-        return None  # the region responds again, but the deadline has not been extended by the outage yet
-    ends_at = known.attempts.rollout_deadline
-    if ends_at is None or ends_at >= known.attempts.now or planner.is_steady(known.desired, known.observed):
-        return None
-    if _keeps_more_memory(known):
-        return None
-    return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
+    if node_ids := _list_unstartable_nodes(known):
+        return rollout_error(known, f"{describe_missing(node_ids)} {known.observed.waits_for}".rstrip())
+    return rollout_error(known, known.observed.waits_for)
 
 
 def rollback_discards_work(kind: OperationKind | None, *, nodes: int) -> bool:
@@ -344,15 +364,20 @@ def rollback_discards_work(kind: OperationKind | None, *, nodes: int) -> bool:
     return kind is OperationKind.RESTORE_BACKUP
 
 
-def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
+def rollout_error(known: Reconciliation, reason: str) -> Permanent:
+    """Return the error that rolls back the open rollout or resize. It says what becomes of the data."""
     rollout = known.situation.rollout
+    declared = declaration_of(known.situation.operation)
+    way_out = f" {declared.way_out}" if known.health.missing_nodes and declared.way_out else ""
     if rollout is None and known.resize:
         return ResizeFailed(reason)
-    if known.situation.operation not in RELEASE_CHANGES or rollout is None:
-        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data. {DISCARDED_WORK}")
+    has_restarted = known.attempts.rollout_deadline is not None
+    if not declared.backup_first or rollout is None:
+        discarded = f" {DISCARDED_WORK}" if has_restarted else ""
+        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data.{discarded}{way_out}")
     rollback = f"{reason} The cluster is rolled back to {rollout.previous_release}"
     if known.observed.data_loss is not None:
         return UpgradeFailed(f"{rollback}.")
-    if rollback_discards_work(known.situation.operation, nodes=known.desired.size.nodes):
+    if has_restarted and rollback_discards_work(known.situation.operation, nodes=known.desired.size.nodes):
         return UpgradeFailed(f"{rollback}, with its previous data. {DISCARDED_WORK}")
     return UpgradeFailed(f"{rollback}, and keeps its data.")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
@@ -18,19 +17,10 @@ from provisioning.errors import (
     TemporaryCluster,
     Unmanaged,
 )
-from provisioning.policy.data_loss import able_to_continue
-from provisioning.policy.moves import movable, not_moving, recoverable
-from provisioning.policy.rules import (
-    able_to_archive,
-    healthy,
-    idle,
-    no_rollout,
-    no_rollout_unless_failed,
-    not_growing,
-    running,
-    undoable,
-    unprotected,
-)
+from provisioning.policy.declaration import Declaration, Rank
+from provisioning.policy.kinds import declaration_of
+from provisioning.policy.needs import health_refusal
+from provisioning.policy.ranks import rank_refusal
 from tenants.roles import Permission
 
 
@@ -65,32 +55,22 @@ class Change(StrEnum):
     CONTINUE = auto()
 
 
-_FORMER_ENGINE_CHANGES = frozenset({Change.START_NEW_ENGINE, Change.STOP_FORMER, Change.DELETE_FORMER})
-_DESTRUCTIVE = _FORMER_ENGINE_CHANGES | {
-    Change.RESTORE_BACKUP,
-    Change.RECOVER,
-    Change.CONTINUE,
-    Change.DELETE,
-    Change.UNDO_DELETION,
+# The requests that have no kind of operation of their own.
+_OTHER_REQUESTS = {
+    Change.SCHEDULE: Declaration(rank=Rank.BESIDE, despite_suspension=True),
+    Change.GRANT_ACCESS: Declaration(rank=Rank.BESIDE, permission=Permission.CREDENTIALS_WRITE, needs_own_engine=False),
+    Change.ROLL_BACK: Declaration(rank=Rank.URGENT, despite_suspension=True),
 }
-_WITHOUT_OWN_ENGINE = _FORMER_ENGINE_CHANGES | {Change.UPDATE, Change.GRANT_ACCESS, Change.DELETE, Change.UNDO_DELETION}
-# None of these lets an engine serve or deletes its data. An undone deletion comes back suspended.
-_DESPITE_SUSPENSION = frozenset(
-    {Change.UPDATE, Change.SCHEDULE, Change.REVOKE_ACCESS, Change.RESIZE, Change.ROLL_BACK, Change.UNDO_DELETION}
-    | {Change.MOVE, Change.RECOVER}
-)
-# The first three leave a move alone. The others cannot wait for it, and end it.
-_DESPITE_MOVE = frozenset(
-    {Change.UPDATE, Change.SCHEDULE, Change.GRANT_ACCESS}
-    | {Change.REVOKE_ACCESS, Change.RESUME, Change.DELETE, Change.RECOVER}
-)
+
+
+def declaration_for(change: Change) -> Declaration:
+    """Return the declaration of a request, which is that of the kind of operation with the same name."""
+    return _OTHER_REQUESTS.get(change) or declaration_of(OperationKind[change.name])
 
 
 def permission_for_change(change: Change) -> Permission:
     """Return the permission that a change requires."""
-    if change is Change.GRANT_ACCESS:
-        return Permission.CREDENTIALS_WRITE
-    return Permission.CLUSTERS_DELETE if change in _DESTRUCTIVE else Permission.CLUSTERS_WRITE
+    return declaration_for(change).permission
 
 
 def change_refusal(change: Change, situation: Situation, *, release: str = "") -> ControlPlaneError | None:
@@ -102,13 +82,18 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     refusal = _excluded(change, situation) or FormerHook.REFUSAL(change, situation)
     if refusal and not (change is Change.DELETE and isinstance(refusal, AlreadyDeleting)):
         return refusal
-    if situation.is_suspended_by_operator and change not in _DESPITE_SUSPENSION:
+    declared = declaration_for(change)
+    if situation.is_suspended_by_operator and not declared.despite_suspension:
         return SuspendedByOperator("An operator has suspended this cluster, and only an operator can lift that.")
     is_changing_release = situation.rollout is not None and bool(situation.rollout.previous_release)
-    if change in (Change.UPGRADE, Change.DOWNGRADE) and release == situation.release and not is_changing_release:
+    if declared.backup_first and release == situation.release and not is_changing_release:
         return None
-    rules = (*(() if change in _DESPITE_MOVE else (not_moving,)), *_RULES.get(change, ()))
-    return next(filter(None, (rule(situation) for rule in rules)), None)
+    # A former engine's rollout never continues.
+    refusal = rank_refusal(declared, situation) if situation.is_managed else None
+    refusal = refusal or next(filter(None, (rule(situation) for rule in declared.rules)), None)
+    if refusal or declared.may_cure_node:
+        return refusal
+    return health_refusal(declared, situation)
 
 
 def scopes_refusal(situation: Situation) -> ScopesNotSupported | None:
@@ -139,7 +124,7 @@ def is_change_relevant(change: Change, situation: Situation) -> bool:
 
 def _excluded(change: Change, situation: Situation) -> ControlPlaneError | None:
     """Refuse what this kind of cluster never accepts: one on a former engine, a temporary one, or a deleted one."""
-    if not situation.is_managed and change not in _WITHOUT_OWN_ENGINE:
+    if not situation.is_managed and declaration_for(change).needs_own_engine:
         return Unmanaged.of(situation.release)
     if situation.is_temporary and change is Change.GRANT_ACCESS:
         return TemporaryCluster(
@@ -167,23 +152,3 @@ def _being_deleted(change: Change, deletion: Deletion) -> AlreadyDeleting | None
     if change is Change.DELETE:
         return None
     return AlreadyDeleting("This cluster’s deletion is paused. Undo the deletion first, or delete the cluster again.")
-
-
-# What each change needs. The first rule that objects gives the answer.
-_RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]] = {
-    Change.REVOKE_ACCESS: (no_rollout,),
-    Change.RESTART: (no_rollout, running, not_growing),
-    Change.SUSPEND: (no_rollout,),
-    Change.RESUME: (no_rollout,),
-    Change.RESIZE: (no_rollout,),
-    Change.UPGRADE: (no_rollout, not_growing, healthy("upgraded")),
-    Change.DOWNGRADE: (no_rollout, not_growing, healthy("downgraded")),
-    Change.BACK_UP: (no_rollout, healthy("backed up"), idle),
-    Change.RESTORE_BACKUP: (no_rollout_unless_failed, not_growing),
-    Change.SET_ARCHIVE: (able_to_archive, no_rollout),
-    Change.MOVE: (no_rollout, movable),
-    Change.RECOVER: (recoverable,),
-    Change.CONTINUE: (no_rollout, able_to_continue),
-    Change.DELETE: (unprotected,),
-    Change.UNDO_DELETION: (undoable,),
-}

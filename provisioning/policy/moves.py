@@ -3,20 +3,12 @@
 from __future__ import annotations
 
 from common.errors import Conflict, ControlPlaneError
-from provisioning.domain.enums import MOVE_KINDS, label_of
+from provisioning.domain.enums import label_of
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.situation import Situation
-from provisioning.domain.spec import Lifecycle
 from provisioning.errors import NotAvailable, OperationInProgress, UnsupportedChange
-from provisioning.policy.rules import healthy
 
 _FIRST = FIRST_RELEASE_WITH[Feature.MOVES]
-
-
-def not_moving(situation: Situation) -> OperationInProgress | None:
-    if situation.operation not in MOVE_KINDS or situation.has_switched or situation.is_recovering:
-        return None
-    return OperationInProgress("This cluster is moving to another region. Wait for that to finish.")
 
 
 def movable(situation: Situation) -> ControlPlaneError | None:
@@ -33,7 +25,7 @@ def movable(situation: Situation) -> ControlPlaneError | None:
         return OperationInProgress(
             f"Another operation ({label_of(situation.operation).lower()}) is in progress. Wait for it to finish."
         )
-    return healthy("moved")(situation) if situation.lifecycle is Lifecycle.RUNNING else None
+    return None
 
 
 def recoverable(situation: Situation) -> ControlPlaneError | None:

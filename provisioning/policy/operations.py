@@ -5,10 +5,12 @@ from __future__ import annotations
 from enum import StrEnum, auto
 
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import OperationKind, OperationState, StepKind
+from provisioning.domain.enums import OperationKind, OperationState
 from provisioning.domain.situation import Deletion, OperationSituation, Situation
 from provisioning.errors import InMaintenance, NotCancellable, NotForceable, NotRetryable, Unmanaged
 from provisioning.policy.changes import Change, change_refusal
+from provisioning.policy.declaration import Undo
+from provisioning.policy.kinds import declaration_of
 from tenants.roles import Permission
 
 
@@ -20,49 +22,16 @@ class Control(StrEnum):
     FORCE = auto()
 
 
-# Operations that are rolled back unless the cluster becomes healthy.
-ROLLOUT_KINDS = frozenset({OperationKind.UPGRADE, OperationKind.DOWNGRADE, OperationKind.RESTORE_BACKUP})
-
-# The operations that can be cancelled, each with the change that does it. A backup or a move only has to stop.
-_OPPOSITES: dict[OperationKind, Change | None] = {
-    OperationKind.CREATE: Change.DELETE,
-    OperationKind.SUSPEND: Change.RESUME,
-    OperationKind.RESUME: Change.SUSPEND,
-    OperationKind.DELETE: Change.UNDO_DELETION,
-    OperationKind.RESIZE: Change.ROLL_BACK,
-    OperationKind.UPGRADE: Change.ROLL_BACK,
-    OperationKind.DOWNGRADE: Change.ROLL_BACK,
-    OperationKind.RESTORE_BACKUP: Change.ROLL_BACK,
-    OperationKind.BACK_UP: None,
-    OperationKind.MOVE: None,
-}
-
-# The steps after whose start an operation can no longer be undone.
-_POINTS_OF_NO_RETURN: dict[OperationKind, frozenset[StepKind]] = {
-    OperationKind.DELETE: frozenset({StepKind.REMOVE, StepKind.FINISH_DELETION}),
-    OperationKind.UPGRADE: frozenset({StepKind.DISCARD_PREVIOUS}),
-    OperationKind.RESTORE_BACKUP: frozenset({StepKind.DISCARD_PREVIOUS}),
-}
-
-_DESTRUCTIVE_KINDS = frozenset(
-    {
-        OperationKind.DELETE,
-        OperationKind.UNDO_DELETION,
-        OperationKind.RESTORE_BACKUP,
-        OperationKind.RECOVER,
-        OperationKind.CONTINUE,
-        OperationKind.START_NEW_ENGINE,
-        OperationKind.STOP_FORMER,
-        OperationKind.DELETE_FORMER,
-    }
-)
-
-
 def permission_for_control(control: Control, operation: OperationSituation, situation: Situation) -> Permission:
     """Return the permission that a control requires: the same as starting the operation, or as deleting the cluster."""
-    deletes_cluster = control is Control.CANCEL and operation.kind is OperationKind.CREATE
-    is_destructive = (operation.kind in _DESTRUCTIVE_KINDS or deletes_cluster) and not situation.is_temporary
-    return Permission.CLUSTERS_DELETE if is_destructive or control is Control.FORCE else Permission.CLUSTERS_WRITE
+    if control is Control.FORCE:
+        return Permission.CLUSTERS_DELETE
+    if situation.is_temporary:
+        return Permission.CLUSTERS_WRITE
+    declared = declaration_of(operation.kind)
+    if control is Control.CANCEL and isinstance(declared.undo, OperationKind):
+        return declaration_of(declared.undo).permission
+    return declared.permission
 
 
 def control_refusal(control: Control, operation: OperationSituation, situation: Situation) -> ControlPlaneError | None:
@@ -83,7 +52,7 @@ def is_control_relevant(control: Control, operation: OperationSituation, situati
     if situation.is_observe_only or not operation.is_latest:
         return False
     if control is Control.CANCEL:
-        return operation.kind in _OPPOSITES and _is_unfinished(operation)
+        return declaration_of(operation.kind).undo is not None and _is_unfinished(operation)
     # An operation that waits for the end of maintenance continues by itself.
     needs_help = operation.is_failing and not (operation.is_open and operation.error_code == InMaintenance.code)
     return needs_help and (control is Control.RETRY or operation.kind is OperationKind.DELETE)
@@ -91,35 +60,40 @@ def is_control_relevant(control: Control, operation: OperationSituation, situati
 
 def can_undo(operation: OperationSituation) -> bool:
     """Return whether this kind of operation can be undone, and it has not reached its point of no return."""
-    points = _POINTS_OF_NO_RETURN.get(operation.kind, frozenset())
-    return operation.kind in _OPPOSITES and not operation.is_final and points.isdisjoint(operation.started_steps)
+    declared = declaration_of(operation.kind)
+    is_final = operation.is_final or not operation.started_steps.isdisjoint(declared.point_of_no_return)
+    return declared.undo is not None and not is_final
 
 
 def _is_unfinished(operation: OperationSituation) -> bool:
     """Return whether it is open, or has failed and left a change behind that cancelling would undo."""
-    leaves_change = operation.kind is OperationKind.CREATE or operation.kind in ROLLOUT_KINDS
+    leaves_change = operation.kind is OperationKind.CREATE or declaration_of(operation.kind).is_rollout
     return operation.is_open or (operation.state is OperationState.FAILED and leaves_change)
 
 
 def _cancel_refusal(operation: OperationSituation, situation: Situation) -> ControlPlaneError | None:
     if reason := _why_not_cancellable(operation, situation):
         return NotCancellable(reason)
-    opposite = _OPPOSITES[operation.kind]
+    undo = declaration_of(operation.kind).undo
     # Flowplane itself deletes a restore test's copy.
-    return None if opposite is None or situation.is_temporary else change_refusal(opposite, situation)
+    if undo is None or undo is Undo.ABANDON or situation.is_temporary:
+        return None
+    return change_refusal(Change[undo.name], situation)
 
 
 def _why_not_cancellable(operation: OperationSituation, situation: Situation) -> str:
     if not operation.is_latest or not _is_unfinished(operation):
         return "This operation can no longer be cancelled: it has finished, or a later change replaced it."
-    if operation.kind not in _OPPOSITES:
+    if declaration_of(operation.kind).undo is None:
         return "This kind of operation cannot be cancelled."
     if situation.is_temporary and operation.kind is not OperationKind.CREATE:
         return "The restore test has ended, and its temporary copy is being deleted."
     if operation.kind is OperationKind.DELETE and situation.deletion is Deletion.FINAL:
         return "This deletion can no longer be cancelled: there is no undo window left."
     # A rollback has the kind of the operation that it undoes, and no rollout.
-    is_final = operation.kind in ROLLOUT_KINDS and (situation.rollout is None or situation.rollout.is_committed)
+    is_final = declaration_of(operation.kind).is_rollout and (
+        situation.rollout is None or situation.rollout.is_committed
+    )
     if is_final or not can_undo(operation):
         return "This operation can no longer be cancelled: there is no previous state to return to."
     return ""

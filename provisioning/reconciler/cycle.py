@@ -12,11 +12,11 @@ from opentelemetry.trace import Span
 
 from common.errors import Permanent, Temporary
 from common.tracing import mark_failed, traced
-from provisioning import executor, policy, services
+from provisioning import executor, planner, policy, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.conditions import code_of
-from provisioning.domain.enums import Condition
+from provisioning.domain.enums import Condition, FormerState, StepKind
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import (
     DeletionLimitReached,
@@ -37,7 +37,7 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.actions import find_backoff, may_skip_repair
-from provisioning.reconciler import delays, engine_access, metering, moving, observing, results
+from provisioning.reconciler import beside, deadlines, delays, engine_access, metering, moving, observing, results
 from provisioning.services import ReconcileResult, retained_volumes
 from provisioning.services.stores.store_imports import provide_backup
 from provisioning.services.validating.resizes import begin_growth
@@ -65,7 +65,8 @@ def _reconcile(row: Cluster, span: Span) -> bool:
     reconcile_id = uuid.uuid4().hex
     started = time.monotonic()
     result = _decide(inputs, reconcile_id)
-    result = replace(result, due_in_seconds=delays.limit_for_other_cells(result, inputs))
+    result = replace(result, due_in_seconds=delays.adjust_to_health(result, inputs))
+    result = beside.advance(inputs, deadlines.apply_to_change(inputs, result), reconcile_id)
     step_name = "observed"
     if result.action:
         step_name = str(result.action.step)
@@ -92,7 +93,8 @@ def _reconcile(row: Cluster, span: Span) -> bool:
                 "seconds": round(time.monotonic() - started, 3),
             },
         )
-    return result.executed and (result.due_in_seconds or 0.0) <= delays.AFTER_ACTION_SECONDS
+    acted = [it for it in (result, *result.open_side_results) if it.executed]
+    return any((it.due_in_seconds or 0.0) <= delays.AFTER_ACTION_SECONDS for it in acted)
 
 
 def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
@@ -105,8 +107,8 @@ def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
             )
         return results.quarantined(inputs)
     if move is None:
-        return former.undo_if_restarted(_observe_and_act(inputs, reconcile_id))
-    reconcile = partial(_observe_and_act, reconcile_id=reconcile_id, is_leaving=move.switched_at is None)
+        return former.undo_if_restarted(_reconcile_engine(inputs, reconcile_id))
+    reconcile = partial(_reconcile_engine, reconcile_id=reconcile_id, is_leaving=move.switched_at is None)
     try:
         return moving.reconcile_move(inputs, move, reconcile)
     except Exception as error:  # error boundary: a bug must end the move, so that the engine does not stay frozen
@@ -117,7 +119,18 @@ def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
         return moving.give_up(move, results.unexpected_failure(None, None, reconcile_id))
 
 
-def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leaving: bool = False) -> ReconcileResult:
+def _reconcile_engine(inputs: read.ReconcileInput, reconcile_id: str, *, is_leaving: bool = False) -> ReconcileResult:
+    """Take the next action, and mark a change as complete if that action only tends a node that is down or short."""
+    result = _observe_and_act(inputs, reconcile_id, is_leaving=is_leaving)
+    tends_node = isinstance(result.action, StartEngine | StopEngine | Wait)
+    is_undone = result.has_failed or result.reverts_size
+    if result.observed is None or not tends_node or is_undone or is_leaving or policy.waiting_reason(inputs.situation):
+        return result
+    is_settled = planner.is_settled(inputs.desired_by_change, result.observed, inputs.assess(result.observed))
+    return replace(result, is_settled=is_settled and inputs.row.former_engine_state != FormerState.DELETING)
+
+
+def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leaving: bool) -> ReconcileResult:
     """Observe, plan and act. Every error except a database outage is returned as a result."""
     observed: ObservedCluster | None = None
     action: Action | None = None
@@ -211,7 +224,9 @@ def _reserve_for_restart(action: Action, backend: ClusterBackend, inputs: read.R
     """
     desired = inputs.desired
     token = inputs.row.fencing_token
-    if isinstance(action, StopEngine) and desired.lifecycle is Lifecycle.RUNNING:
+    # A hung node serves nobody, so its stop risks nothing.
+    is_hung = action.step is StepKind.RESTART_HUNG
+    if isinstance(action, StopEngine) and not is_hung and desired.lifecycle is Lifecycle.RUNNING:
         return backend.reserve(desired, action.node_ids, fencing_token=token)
     if _begins_growth(action, inputs):
         return backend.reserve(desired, desired.node_ids, fencing_token=token)

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
+
 from provisioning import selectors as read
 from provisioning import workqueue
-from provisioning.domain.enums import StepKind
-from provisioning.domain.spec import ObservedCluster
+from provisioning.conditions import from_json
+from provisioning.domain.enums import ConditionStatus, ConditionType, StepKind
+from provisioning.domain.health import NodeState
+from provisioning.domain.restarts import list_reachable
+from provisioning.domain.spec import STOP_GRACE_SECONDS, ObservedCluster
 from provisioning.executor import ActionResult
 from provisioning.former import reconciling as former
 from provisioning.models import Region
@@ -16,7 +21,6 @@ from provisioning.planner import (
     RepairDrift,
     StopFormerEngine,
     TakeBackup,
-    Wait,
 )
 from provisioning.services import ReconcileResult
 
@@ -39,6 +43,20 @@ UNWATCHED_SECONDS = 20.0
 # watch, which reports every change, and reports everything when it starts.
 RESYNC_REQUESTS_PER_SECOND = 1.0
 UNWATCHED_REQUESTS_PER_SECOND = 10.0
+
+# A wait is polled at this share of its age, so a fault that lasts costs ever fewer requests.
+POLL_SHARE_OF_AGE = 0.125
+# The longest such delay while an operation waits in time, and otherwise.
+MAX_OPERATION_POLL_SECONDS = 20.0
+MAX_FAULT_POLL_SECONDS = 900.0
+_STEPS_THAT_AWAIT_NODES = (
+    StepKind.AWAIT_HEALTHY,
+    StepKind.ROLLING_RESTART,
+    StepKind.START_ENGINE,
+    StepKind.STOP_ENGINE,
+    StepKind.CONTINUE,
+    StepKind.RETIRE_NODES,
+)
 
 MAX_BACKOFF_SECONDS = 300.0
 # No watch reports that a disk has space again, and a stopped engine waits for that.
@@ -63,8 +81,6 @@ def after_action(action: Action, action_result: ActionResult, inputs: read.Recon
 
 def after_failure(action: Action | None, observed: ObservedCluster | None) -> float | None:
     """Return the delay after a permanent failure, or None to wait for a user. A running engine is still observed."""
-    if isinstance(action, TakeBackup | Wait) and action.step is StepKind.TAKE_BACKUP:
-        return 0.0  # the failure is recorded, and the engine is unaffected
     if isinstance(action, DeleteFormerData):
         return former.POLL_SECONDS
     if observed is not None and observed.running:
@@ -72,12 +88,57 @@ def after_failure(action: Action | None, observed: ObservedCluster | None) -> fl
     return None
 
 
-def limit_for_other_cells(result: ReconcileResult, inputs: read.ReconcileInput) -> float | None:
-    """Return a result's delay, shortened so that a failure in one cell does not hide an exit in another."""
-    seconds, observed = result.due_in_seconds, result.observed
-    if seconds is None or not result.error_code or inputs.desired.size.cells == 1:
+def adjust_to_health(result: ReconcileResult, inputs: read.ReconcileInput) -> float | None:
+    """Return a result's delay: longer while a lasting fault is awaited, and shorter if an error could hide more."""
+    seconds, observed, action = result.due_in_seconds, result.observed, result.action
+    if seconds is None or observed is None or not observed.running:
         return seconds
-    return min(seconds, UNWATCHED_SECONDS) if observed is not None and observed.running else seconds
+    health = inputs.assess(observed)
+    is_timed = inputs.open_operation_id is not None and (inputs.deadline.at or inputs.now) >= inputs.now
+    if result.error_code:
+        # One node's backoff must hide neither another's exit or hang, nor the time at which it counts as down.
+        is_unsettled = any(not node.state.is_serving and not node.is_down for node in health.nodes)
+        if (
+            inputs.desired.size.cells > 1
+            or (health.missing_nodes and is_unsettled)
+            or health.list_nodes(NodeState.SILENT)
+        ):
+            return min(seconds, UNWATCHED_SECONDS)
+        return min(seconds, idle_seconds(inputs.row.region, observed)) if health.missing_nodes else seconds
+    if action is None or action.step not in _STEPS_THAT_AWAIT_NODES or result.step is not None:
+        return seconds
+    if stops := [node.stopping_seconds for node in list_reachable(observed.nodes) if node.stopping]:
+        # The first kill ends a node at once. One that outlasts it is probably on a lost machine.
+        return REMOVE_RETRY_SECONDS if min(stops) > STOP_GRACE_SECONDS + REMOVE_RETRY_SECONDS else seconds
+    if result.executed or inputs.row.failing_since is not None:
+        return seconds
+    ages = [node.unhealthy_seconds for node in health.nodes if node.state not in (NodeState.HEALTHY, NodeState.STOPPED)]
+    age_seconds = min(ages, default=_seconds_out_of_date(inputs))
+    limit = (
+        MAX_OPERATION_POLL_SECONDS
+        if is_timed
+        else min(MAX_FAULT_POLL_SECONDS, idle_seconds(inputs.row.region, observed))
+    )
+    return max(seconds, min(limit, POLL_SHARE_OF_AGE * age_seconds))
+
+
+def _seconds_out_of_date(inputs: read.ReconcileInput) -> float:
+    for condition in from_json(inputs.row.conditions):
+        if (
+            condition.type is ConditionType.UP_TO_DATE
+            and condition.status is ConditionStatus.FALSE
+            and condition.last_transition_at
+        ):
+            return (inputs.now - datetime.fromisoformat(condition.last_transition_at)).total_seconds()
+    return 0.0
+
+
+def beside_change(result: ReconcileResult, age: timedelta) -> float:
+    """Return the delay that a side operation of this age needs."""
+    if result.executed and isinstance(result.action, TakeBackup):
+        return AFTER_ACTION_SECONDS
+    seconds = min(MAX_BACKOFF_SECONDS, POLL_SHARE_OF_AGE * age.total_seconds())
+    return max(result.due_in_seconds or WAITING_SECONDS, seconds)
 
 
 def backoff_seconds(failures: int) -> float:

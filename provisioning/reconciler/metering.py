@@ -16,7 +16,6 @@ from billing.pricing.counts import Reading
 from billing.pricing.periods import Period
 from billing.services.usage.readings import record_reading
 from common.errors import Permanent, Temporary
-from provisioning import conditions
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.cells import FIRST_CELL, cell_of, list_cells
@@ -41,7 +40,7 @@ def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: 
         return
     # An engine that has just become available may run on restored data, which is a new timeline. Several nodes are
     # then asked, because not every node knows which counts that timeline has inherited from the backup.
-    is_first = row.usage_due_at is None or not conditions.is_engine_healthy(conditions.from_json(row.conditions))
+    is_first = row.usage_due_at is None or not inputs.situation.health.serves
     # If the reading is due later than the longest interval allows, the database's clock has gone back.
     if not is_first and row.usage_due_at is not None and now < row.usage_due_at <= now + IDLE_INTERVAL:
         return

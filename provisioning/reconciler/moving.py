@@ -25,13 +25,15 @@ from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.copying import copy_backup, copy_cluster
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.domain.availability import MAX_KNOWN_FAULT
-from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
+from provisioning.domain.enums import OrphanKind, OrphanState, StepKind
+from provisioning.domain.health import DOWN_SECONDS, NodeState, assess, describe_missing
 from provisioning.domain.operator_notes import as_final, with_note, word_error
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import Fenced, InMaintenance, MoveFailed, MoveTargetSilent, NoCapacity
 from provisioning.models import Backup, Cluster, Move, Orphan
 from provisioning.models.stores import FolderRole
 from provisioning.policy.actions import MAX_ROLLOUT_STARTS
+from provisioning.policy.kinds import MOVE_KINDS, declaration_of
 from provisioning.policy.moves import recoverable
 from provisioning.reconciler import delays, metering, results
 from provisioning.selectors.moves import (
@@ -45,7 +47,6 @@ from provisioning.selectors.moves import (
 from provisioning.services import ReconcileResult
 from provisioning.services.cluster.points_in_time import choose_pinned_number
 from provisioning.services.moves import address, progress
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.store_folders import is_changing_store
 from tenants.db_time import database_now
 
@@ -60,8 +61,6 @@ COPY_SECONDS = 5.0
 _FROZEN_STEPS = (StepKind.FREEZE, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
 # A target that restarts does not respond either, so a silent target gets more time than one that reports a fault.
 MIN_SILENCE_TIMEOUT = timedelta(seconds=30)
-# Clients wait during the frozen steps, so those share one short timeout.
-_TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_FROZEN_STEPS, timedelta(minutes=5))}
 _COPYING = "The backups are being copied."
 
 Reconcile = Callable[[read.ReconcileInput], ReconcileResult]
@@ -86,9 +85,8 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
     # The final backup has everything, so the last step goes on without the source.
     is_source_ready = step is StepKind.CATCH_UP or (source.action is None and not source.error_code)
     result = replace(source, action=source.action or planner.Wait(step), step=step)
-    if not is_source_ready and source.observed is not None and source.observed.data_loss is not None:
-        # An open move would block both remedies for a data loss: a restore, and continuing without the lost data.
-        return give_up(move, replace(result, error_message=source.observed.waits_for))
+    if not is_source_ready and (fault := _describe_lasting_fault(inputs, source.observed)):
+        return give_up(move, replace(result, error_message=fault))
     if is_source_ready and source.error_code != Fenced.code:
         result = _run_step(_Steps(inputs, move, source.observed))
     if step in _FROZEN_STEPS:
@@ -100,6 +98,20 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
     return result
 
 
+def _describe_lasting_fault(inputs: read.ReconcileInput, source: ObservedCluster | None) -> str:
+    """Return why the source will not be healthy soon, or "". A move that waited would block backups and the cure."""
+    if source is None:
+        return ""
+    health = inputs.assess(source)
+    if down := set(health.down_nodes).intersection(health.missing_nodes):
+        return f"{describe_missing(down)} {source.waits_for}".rstrip()
+    if source.data_loss is not None or any(
+        node.unhealthy_seconds >= DOWN_SECONDS for node in health.nodes if node.state is NodeState.SHORT
+    ):
+        return source.waits_for
+    return ""
+
+
 def _must_give_up(inputs: read.ReconcileInput, move: Move, result: ReconcileResult) -> bool:
     """Return whether a move whose step has not completed must be rolled back now."""
     step = StepKind(move.step)
@@ -108,7 +120,8 @@ def _must_give_up(inputs: read.ReconcileInput, move: Move, result: ReconcileResu
         if is_failing_too_long or result.error_code == InMaintenance.code:
             return True
     started_at = min(move.sealed_since or move.step_since, move.step_since)
-    is_late = not move.is_recovery and inputs.now > started_at + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
+    limit = declaration_of(inputs.situation.operation).steps[step]
+    is_late = not move.is_recovery and limit is not None and inputs.now >= started_at + limit
     return result.is_permanent or is_late
 
 
@@ -229,7 +242,7 @@ def _finish(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile) -> Re
             address.publish_address(move.cluster_id)
     except (Temporary, Permanent) as error:
         result = reconcile(inputs)
-        if result.action or result.error_code:
+        if not result.is_complete:
             return result
         waiting = planner.Wait(StepKind.SWITCH_REGION)
         return results.temporary_failure(inputs, result.observed, waiting, Temporary(error.message))
@@ -441,7 +454,7 @@ class _Steps:
             raise Temporary(with_note(cause, note))
         if any(node.running and not node.responds for node in observed.nodes):
             raise MoveTargetSilent(with_note("The engine does not respond in the new region.", note))
-        if not (planner.is_steady(target, observed) and observed.is_frozen_for(self.move.number)):
+        if not (assess(target, observed).is_whole and observed.is_frozen_for(self.move.number)):
             return observed.waits_for or "The engine is reading its data."
         progress.switch_region(self._row, self.move, final)
         return None

@@ -58,4 +58,6 @@ def _observe(inputs: read.ReconcileInput, backend: ClusterBackend) -> ObservedCl
 
 def next_action(inputs: read.ReconcileInput, observed: ObservedCluster) -> Action | None:
     """Return what to do next, or None if the cluster is as desired."""
-    return former.choose_action(inputs, lambda: planner.next_action(inputs.desired, observed))
+    return former.choose_action(
+        inputs, lambda: planner.next_action(inputs.desired_by_change, observed, inputs.assess(observed))
+    )

@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 
 from common.errors import ControlPlaneError, Permanent, Temporary
-from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.operator_notes import DISK_TEXT, STORE_TEXT, with_note, without_notes, word_error
@@ -28,7 +27,6 @@ from provisioning.planner import (
     RemoveCluster,
     RestoreData,
     SetFreeze,
-    TakeBackup,
 )
 from provisioning.reconciler import delays
 from provisioning.services import ReconcileResult
@@ -65,6 +63,8 @@ def waiting_message(action: Action, observed: ObservedCluster) -> str:
         StepKind.REPAIR_DRIFT: f"Changed objects are being repaired: {observed.drift}.",
     }
     message = details.get(action.step, "") or observed.waits_for or release_detail
+    if not message and observed.lacks_disk and action.step is StepKind.AWAIT_HEALTHY:
+        return "The region has not enlarged the nodes’ disks yet."
     if not message and isinstance(action, RemoveCluster):
         return "The cluster’s resources are being deleted."
     return message
@@ -91,6 +91,7 @@ def quarantined(inputs: read.ReconcileInput) -> ReconcileResult:
         error_code=error.code,
         error_message=error.message,
         is_permanent=is_permanent,
+        is_lasting=True,
         due_in_seconds=due_in_seconds,
     )
 
@@ -105,6 +106,13 @@ def temporary_failure(
         returns_to_one_node = inputs.row.is_converting and not inputs.row.is_gaining_replicas
         if not resumes_smaller and not returns_to_one_node:
             return _failed_resize(inputs, observed, action, error)
+    return retried(inputs, observed, action, error)
+
+
+def retried(
+    inputs: read.ReconcileInput, observed: ObservedCluster | None, action: Action | None, error: Temporary
+) -> ReconcileResult:
+    """Return the result for a temporary error that undoes nothing."""
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
     if action is not None and action.step is StepKind.UNFREEZE:
         # Clients wait until the engine is unfrozen, so earlier failures must not add to the delay.
@@ -124,7 +132,9 @@ def _word_temporary(error: Temporary, observed: ObservedCluster | None, action: 
         return with_note(STORE_TEXT, error.message)
     if isinstance(error, RegionDiskUnusable):
         return with_note(DISK_TEXT, error.message)
-    needs_port = isinstance(action, TakeBackup | RestoreData | SetFreeze | DiscardPrevious)
+    needs_port = isinstance(action, RestoreData | SetFreeze | DiscardPrevious) or (
+        action is not None and action.step is StepKind.TAKE_BACKUP
+    )
     if needs_port and observed is not None and observed.management_failure and error.code == Temporary.code:
         return observed.management_failure
     return word_error(error.code, error.message)
@@ -139,7 +149,7 @@ def permanent_failure(
         return _failed_resize(inputs, observed, action, error)
     # Without an operation, a user has nothing to retry. Retry automatically.
     is_permanent = inputs.open_operation_id is not None
-    is_rolled_back = policy.rolls_back(inputs.with_observed(observed or ObservedCluster()))
+    is_rolled_back = inputs.with_observed(observed or ObservedCluster()).is_rollout
     if is_permanent:
         due_in_seconds = delays.after_failure(action, observed)
     else:
@@ -150,6 +160,7 @@ def permanent_failure(
         error_code=error.code,
         error_message=word_error(error.code, error.message),
         is_permanent=is_permanent and not is_rolled_back,
+        is_lasting=True,
         is_rolled_back=is_rolled_back,
         due_in_seconds=due_in_seconds,
     )

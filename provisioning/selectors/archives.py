@@ -155,7 +155,7 @@ def _find_unchanged(actor: Actor, source: ArchiveSource, at: datetime) -> Restor
     An idle engine rarely writes one, so the store alone cannot tell it from an engine whose archive lags.
     """
     situation = source.situation
-    if not supports(situation.release, Feature.ARCHIVE_STATUS) or not situation.is_available or situation.rollout:
+    if not supports(situation.release, Feature.ARCHIVE_STATUS) or not situation.health.serves or situation.rollout:
         return None
     if not (ends := (query_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
         return None

@@ -21,7 +21,6 @@ from provisioning.domain.availability import MAX_PLANNED_PAUSE
 from provisioning.domain.enums import (
     Condition,
     ConditionType,
-    OperationKind,
     Phase,
     is_true,
     summarize,
@@ -33,6 +32,7 @@ from provisioning.domain.situation import Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import Backup, Cluster, Region, Size
+from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.desired_state import host_name_of
 from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
@@ -84,7 +84,7 @@ class ClusterDetail:
     @property
     def is_answering(self) -> bool:
         """Whether it is available, or only a shortage makes it reject new work."""
-        return conditions.is_answering(self.conditions)
+        return self.situation.health.answers_clients
 
     @property
     def is_managed(self) -> bool:
@@ -95,6 +95,11 @@ class ClusterDetail:
     def history_warning(self) -> str:
         """What the history has lost early or why it is paused, or ""."""
         return conditions.message_of(self.conditions, ConditionType.HISTORY_KEPT)
+
+    @property
+    def nodes_warning(self) -> str:
+        """Which node the cluster serves without, or ""."""
+        return conditions.message_of(self.conditions, ConditionType.NODES_HEALTHY)
 
     @property
     def archive_warning(self) -> str:
@@ -224,7 +229,7 @@ def phase_of(row: Cluster) -> Phase:
         conditions.from_json(row.conditions),
         lifecycle=Lifecycle(row.lifecycle),
         was_healthy=row.was_healthy,
-        operation=OperationKind(annotated.open_operation_kind) if annotated.open_operation_kind else None,
+        during=declaration_of(annotated.open_operation_kind).phase if annotated.open_operation_kind else None,
         is_observed=row.observed_generation >= row.spec_generation,
         is_deleted=row.deleted_at is not None,
         is_down=_is_down(row, annotated.now),

@@ -165,7 +165,7 @@ def last_observed(row: Cluster) -> ObservedCluster:
     stored = conditions.from_json(row.conditions)
     desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
     running = is_true(stored, ConditionType.APPLIED) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
-    available = conditions.is_engine_healthy(stored)
+    available = row.health.serves
     node = ObservedNode(
         0,
         running=running,

@@ -94,6 +94,7 @@ class OperationDetail:
     created_at: datetime
     started_at: datetime | None
     finished_at: datetime | None
+    deadline_at: datetime | None
     error_code: str
     error_message: str
     attempts: int
@@ -301,6 +302,7 @@ def _operation_detail(
         created_at=row.created_at,
         started_at=row.started_at,
         finished_at=row.finished_at,
+        deadline_at=row.deadline_at if state in OPEN_STATES else None,
         error_code=row.error_code,
         error_message=word(row.error_message),
         attempts=row.attempts,

@@ -8,12 +8,12 @@ from typing import Any
 from uuid import UUID
 
 from django.contrib.postgres.expressions import ArraySubquery
-from django.db.models import F, OuterRef, Subquery
+from django.db.models import Exists, F, OuterRef, Subquery
 from django.db.models.functions import Now
 
 from provisioning import conditions, policy
 from provisioning.domain.enums import (
-    RELEASE_CHANGES,
+    OPEN_STATES,
     BackupState,
     Condition,
     ConditionStatus,
@@ -21,26 +21,39 @@ from provisioning.domain.enums import (
     OperationKind,
     StepKind,
 )
-from provisioning.domain.situation import Attempts, Deletion, PendingResize, Situation
+from provisioning.domain.health import Health, assess
+from provisioning.domain.situation import Attempts, Deadline, Deletion, PendingResize, Situation
 from provisioning.domain.spec import (
     DesiredCluster,
     ObservedCluster,
 )
 from provisioning.domain.start_backoff import StartBackoff
-from provisioning.models import Backup, Cluster, OperationStep
+from provisioning.models import Backup, Cluster, Operation, OperationStep
+from provisioning.models.operations import IS_SIDE_OPERATION
+from provisioning.policy.declaration import Undo
+from provisioning.policy.kinds import RELEASE_CHANGES, declaration_of
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
-from provisioning.selectors.situations import open_operation_field, situation_of
+from provisioning.selectors.situations import situation_of
 
 
 @dataclass(frozen=True, slots=True)
 class ReconcileInput:
-    """The inputs of one reconciliation."""
+    """The inputs of one reconciliation. Its open operation is the cluster's change, never a side operation."""
 
     row: Cluster
     desired: DesiredCluster
     situation: Situation
     attempts: Attempts
     open_operation_id: UUID | None
+    deadline: Deadline
+    side_operations: tuple[Operation, ...]
+
+    @property
+    def desired_by_change(self) -> DesiredCluster:
+        """The desired state without a backup that has an operation of its own."""
+        if any(operation.kind == OperationKind.BACK_UP for operation in self.side_operations):
+            return replace(self.desired, backup=None)
+        return self.desired
 
     @property
     def now(self) -> datetime:
@@ -73,9 +86,20 @@ class ReconcileInput:
         added_mib = 0 if self.row.is_converting else self.row.size.memory_mib - previous.memory_mib
         return PendingResize(previous.name, added_mib)
 
+    def assess(self, observed: ObservedCluster | None) -> Health:
+        """Return the cluster's health after this observation. Without one, only the nodes' past is known."""
+        previous = self.situation.health
+        if observed is None:
+            return Health(nodes=previous.nodes)
+        # The clock may have gone back.
+        elapsed_seconds = max(0.0, (self.now - (self.row.observed_at or self.now)).total_seconds())
+        return assess(self.desired, observed, previous, elapsed_seconds)
+
     def with_observed(self, observed: ObservedCluster) -> policy.Reconciliation:
         """Return what the policy needs to judge an action."""
-        return policy.Reconciliation(self.situation, self.desired, observed, self.attempts, self.resize)
+        return policy.Reconciliation(
+            self.situation, self.desired, observed, self.attempts, self.resize, self.assess(observed)
+        )
 
 
 def due_clusters(limit: int) -> list[tuple[UUID, float]]:
@@ -87,10 +111,17 @@ def due_clusters(limit: int) -> list[tuple[UUID, float]]:
 def load_reconcile_input(cluster_id: UUID) -> ReconcileInput:
     """Load a reconciliation's inputs without claiming the cluster, for previews. One query."""
     tried = OperationStep.objects.filter(operation=OuterRef("open_operation_id"), attempts__gt=0)
+    operations = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
+    change = operations.exclude(IS_SIDE_OPERATION)
     row = (
         Cluster.objects.select_related("audience", "region", "size", "release", "previous_release", "data_source")
         .annotate(
-            now=Now(), open_operation_id=open_operation_field("pk"), open_operation_kind=open_operation_field("kind")
+            now=Now(),
+            open_operation_id=Subquery(change.values("pk")),
+            open_operation_kind=Subquery(change.values("kind")),
+            deadline_at=Subquery(change.values("deadline_at")),
+            timed_steps=Subquery(change.values("timed_steps")),
+            has_side_operations=Exists(operations.filter(IS_SIDE_OPERATION)),
         )
         .annotate(tried_steps=ArraySubquery(tried.values("kind")))
         .annotate(
@@ -103,7 +134,10 @@ def load_reconcile_input(cluster_id: UUID) -> ReconcileInput:
 
 
 def build_reconcile_input(row: Cluster) -> ReconcileInput:
-    """Build the inputs from a row that `claim` returned, or one with its annotations. Only a resize needs a query."""
+    """Build the inputs from a row that `claim` returned, or one with its annotations.
+
+    Only a resize and side operations need a query.
+    """
     annotated: Any = row  # the annotations are invisible to the type checker
     desired = desired_of(
         row,
@@ -112,7 +146,15 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         is_before_release_change=annotated.pending_backup_reason in RELEASE_CHANGES.values(),
     )
     situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
-    if situation.operation is OperationKind.RESIZE:
+    side_operations: tuple[Operation, ...] = ()
+    if annotated.has_side_operations:
+        side_operations = tuple(row.operations.filter(IS_SIDE_OPERATION, state__in=OPEN_STATES))
+    desired = replace(
+        desired,
+        succeeds_with_majority=_succeeds_with_majority(row, situation),
+        is_revoking=any(operation.kind == OperationKind.REVOKE_ACCESS for operation in side_operations),
+    )
+    if situation.operation is OperationKind.RESIZE or (situation.operation and row.previous_size_id):
         desired = replace(desired, is_resizing=True, gains_room=_gains_room(row))
     if situation.operation is OperationKind.CONTINUE:
         desired = replace(desired, loss_accepted_at=row.loss_accepted_at, loss_accepted_cell=row.loss_accepted_cell)
@@ -128,18 +170,25 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         rollout_deadline=row.rollout_deadline,
         failing_since=row.failing_since,
     )
-    inputs = ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id)
+    deadline = Deadline(annotated.deadline_at, tuple(annotated.timed_steps or ()))
+    inputs = ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id, deadline, side_operations)
     if desired.size.cells > 1 and inputs.stall is not None:
         # A stalled cluster stops no node, so such a plan would only keep its exited nodes from starting.
         return replace(inputs, desired=replace(desired, waits_for_all_cells=True))
     return inputs
 
 
+def _succeeds_with_majority(row: Cluster, situation: Situation) -> bool:
+    """A change that could be the cause of a node's fault waits for that node, but only while it can be rolled back."""
+    declared = declaration_of(situation.operation)
+    if declared.succeeds_with_majority:
+        return True
+    has_way_back = row.is_rolling_out or row.previous_size_id is not None
+    return not has_way_back and (situation.operation is None or declared.undo is Undo.ROLL_BACK)
+
+
 def _gains_room(row: Cluster) -> bool:
-    if (previous := row.previous_size) is None:
-        return False
-    changes = (row.size.memory_mib - previous.memory_mib, row.size.disk_mib - previous.disk_mib)
-    return min(changes) >= 0 and max(changes) > 0
+    return row.previous_size is not None and row.size.has_more_room_than(row.previous_size)
 
 
 def _pending_backup(field: str) -> Subquery:

@@ -6,12 +6,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 from datetime import datetime
 
-from django.db.models import Count, OuterRef, Q, Subquery
+from django.db.models import BooleanField, Count, ExpressionWrapper, OuterRef, Q, QuerySet, Subquery
 
-from provisioning import conditions, executor, policy
+from provisioning import executor, policy
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import (
-    MOVE_KINDS,
     OPEN_STATES,
     BackupState,
     FormerState,
@@ -34,6 +33,8 @@ from provisioning.domain.situation import (
 )
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
+from provisioning.models.operations import IS_SIDE_OPERATION
+from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS
 from tenants.db_time import database_now
 
 
@@ -42,8 +43,10 @@ def load_situation(row: Cluster, now: datetime | None = None) -> Situation:
 
     A locking query cannot bring that along: after waiting for the lock, its subqueries still see the earlier snapshot.
     """
-    operation = Operation.objects.filter(cluster=row, state__in=OPEN_STATES).values_list("kind", flat=True).first()
+    operation, switched_at = _open_operations(row).values_list("kind", "move__switched_at").first() or (None, None)
     situation = situation_of(row, now=now or database_now(), operation_kind=operation)
+    if switched_at is not None:
+        situation = replace(situation, has_switched=True)
     if situation.rollout and row.previous_release_id and not operation and _has_failed_irreversibly(row):
         return replace(situation, rollout=replace(situation.rollout, has_failed_irreversibly=True))
     return situation
@@ -62,7 +65,7 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         rollout=_rollout_of(row),
         pause_reason=PauseReason(row.pause_reason),
         region=_status_of(row.region),
-        is_available=conditions.is_engine_healthy(conditions.from_json(row.conditions)),
+        health=row.health,
         is_protected=row.is_protected,
         is_suspended_by_operator=row.is_suspended_by_operator,
         is_temporary=row.drill_of_id is not None,
@@ -121,14 +124,18 @@ def load_backup_situation(row: Backup) -> BackupSituation:
 
 def latest_rollout(row: Cluster) -> Operation | None:
     """Return the cluster's latest upgrade or restore. One query."""
-    operations = Operation.objects.filter(cluster=row, kind__in=policy.ROLLOUT_KINDS).select_related("cluster")
+    operations = Operation.objects.filter(cluster=row, kind__in=ROLLOUT_KINDS).select_related("cluster")
     return operations.order_by("-created_at").first()
 
 
 def open_operation_field(field: str, cluster: str = "pk") -> Subquery:
-    """Select a field of the open operation of the outer query's `cluster`. There is at most one."""
-    operations = Operation.objects.filter(cluster=OuterRef(cluster), state__in=OPEN_STATES)
-    return Subquery(operations.values(field)[:1])
+    """Select a field of the open change of the outer query's `cluster`, or else of its oldest open side operation."""
+    return Subquery(_open_operations(OuterRef(cluster)).values(field)[:1])
+
+
+def _open_operations(cluster: Cluster | OuterRef) -> QuerySet[Operation]:
+    operations = Operation.objects.filter(cluster=cluster, state__in=OPEN_STATES)
+    return operations.order_by(ExpressionWrapper(IS_SIDE_OPERATION, BooleanField()), "created_at")
 
 
 def _deletion_of(row: Cluster, now: datetime) -> Deletion:
@@ -142,7 +149,11 @@ def _deletion_of(row: Cluster, now: datetime) -> Deletion:
 def _rollout_of(row: Cluster) -> Rollout | None:
     if row.previous_release_id is None and not row.is_rolling_out:
         return None
-    return Rollout(row.previous_release_id or "", is_committed=not row.is_rolling_out)
+    return Rollout(
+        row.previous_release_id or "",
+        is_committed=not row.is_rolling_out,
+        has_restarted=row.rollout_deadline is not None,
+    )
 
 
 def _has_failed_irreversibly(row: Cluster) -> bool:

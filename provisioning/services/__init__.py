@@ -23,7 +23,8 @@ from provisioning.services.cluster.previews import Preview, preview, preview_bac
 from provisioning.services.deletion_reports import record_deletion_report
 from provisioning.services.drills import drill_backup
 from provisioning.services.notifications.alert_mails import set_alert_mails
-from provisioning.services.reconcile_results import ReconcileResult, record_reconciliation
+from provisioning.services.outcomes import ReconcileResult
+from provisioning.services.reconcile_results import record_reconciliation
 from provisioning.services.rollouts import commit_rollout
 from provisioning.services.stale_database import record_action
 

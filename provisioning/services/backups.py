@@ -15,8 +15,8 @@ from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind
 from provisioning.domain.layouts import backup_numbers
-from provisioning.domain.releases import is_managed
-from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
+from provisioning.domain.releases import is_managed, version_order
+from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan, Release
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services import orphans, store_usage
 from provisioning.services.notifications.webhook_events import announce_backup
@@ -40,11 +40,20 @@ def request_backup(row: Cluster, reason: BackupReason, number: int | None = None
     )
 
 
-def complete_pending(row: Cluster) -> None:
-    """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal."""
+def complete_pending(row: Cluster, releases: Collection[str] = ()) -> None:
+    """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal.
+
+    An upgrade or a growth may have gone on since the request. The backup then needs the latest of the `releases` that
+    the nodes run, and the new layout.
+    """
+    known = Release.objects.filter(pk__in=releases).values_list("pk", flat=True)
     for backup in Backup.objects.filter(cluster=row, state=BackupState.PENDING):
         backup.state = BackupState.COMPLETED
-        if Backup.objects.filter(pk=backup.pk, state=BackupState.PENDING).update(state=backup.state, finished_at=Now()):
+        fields: dict[str, Any] = {"release": max([backup.release_id, *known], key=version_order)}
+        if row.partitions > backup.partitions:
+            fields |= backup_numbers(row.size, row.partitions)
+        pending = Backup.objects.filter(pk=backup.pk, state=BackupState.PENDING)
+        if pending.update(state=backup.state, finished_at=Now(), **fields):
             announce_backup(row, backup)
     store_usage.request_measurement(row.pk, has_archive=bool(row.archive_days))
     surplus = surplus_backups(row, kept=row.backups_kept)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models import Q
 from django.db.models.functions import Now
 
 from common.errors import NotFound, StaleGeneration
@@ -21,9 +23,14 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.situation import Situation
 from provisioning.models import Cluster, Operation
+from provisioning.models.operations import IS_SIDE_OPERATION
 from provisioning.policy import Change
+from provisioning.policy.changes import declaration_for
+from provisioning.policy.declaration import Rank
+from provisioning.policy.kinds import declaration_of
 from provisioning.services.backups import request_backup
-from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
+from provisioning.services.operations import Changes, make_due, make_due_beside, open_operation, supersede_operations
+from provisioning.services.rollouts import plan_interruption
 from provisioning.services.validating.validation import (
     ChangeValidator,
     ValidatedChange,
@@ -51,8 +58,28 @@ def apply_change(
         release: the target of an upgrade or downgrade.
     """
     row, situation = lock_for_change(actor, cluster_id, expected_generation, requested, release=release)
-    change = former_validator(row) if former_validator and not situation.is_managed else validator(row)
+    if former_validator and not situation.is_managed:
+        change = former_validator(row)
+    elif situation.rollout is not None and declaration_for(requested).rank is Rank.CURE:
+        change = _validate_instead_of_rollout(row, validator)
+    else:
+        change = validator(row)
     return save_change(actor, row, change)
+
+
+def _validate_instead_of_rollout(row: Cluster, validator: ChangeValidator) -> ValidatedChange:
+    """Validate a cure on the cluster as it is once its rollout has ended, and end the rollout with that change."""
+    lifecycle = row.lifecycle
+    interruption = plan_interruption(row)
+    for name, value in interruption.fields.items():
+        setattr(row, name, value)
+    change = validator(row)
+    changes = change.changes
+    if not changes and row.lifecycle != lifecycle and "lifecycle" in change.fields:
+        # The rollback of a restore into a suspended cluster is itself the requested suspension.
+        changes = {"lifecycle": [lifecycle, row.lifecycle]}
+    warning = "This operation is rolled back." if interruption.rolled_back else ""
+    return replace(change, fields={**interruption.fields, **change.fields}, changes=changes, warning=warning)
 
 
 def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operation:
@@ -65,6 +92,8 @@ def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operatio
     if change.kind is OperationKind.UPDATE:
         # An update needs nothing from the region, so it neither clears a stall nor fences off a reconciliation.
         Cluster.objects.filter(pk=row.pk).update(due_at=Now())
+    elif _leaves_engine_alone(row, change):
+        make_due_beside(row)
     else:
         make_due(row)
     row.save(update_fields=[*change.fields, "spec_generation"])
@@ -74,10 +103,18 @@ def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operatio
     return operation
 
 
+def _leaves_engine_alone(row: Cluster, change: ValidatedChange) -> bool:
+    """Return whether a change is a side operation, unless it has to clear a stall to restart an older engine."""
+    if declaration_of(change.kind).rank is not Rank.BESIDE:
+        return False
+    restarts = StepKind.AWAIT_HEALTHY in change.steps
+    return not restarts or row.operations.filter(~IS_SIDE_OPERATION, state__in=OPEN_STATES).exists()
+
+
 def _operation_for_noop(actor: Actor, row: Cluster, kind: OperationKind) -> Operation:
     """Return the unfinished operation that already targets the requested state, or a completed one without changes."""
     current = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation).order_by("-created_at")
-    unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(kind=OperationKind.BACK_UP)
+    unfinished = current.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).exclude(IS_SIDE_OPERATION)
     if kind is not OperationKind.UPDATE and (found := unfinished.first()):
         return found
     # A tool that repeatedly applies the same state must not flood the history.
@@ -132,12 +169,25 @@ def record_operation(
     """Create the operation and the audit event for an accepted change."""
     # An update needs nothing from the region. It completes immediately, and any open operation continues.
     completion = _completion_fields() if kind is OperationKind.UPDATE or row.is_observe_only else {}
-    if kind is OperationKind.UPDATE:
-        ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
-        ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)
-    elif kind is not OperationKind.CREATE:  # a new cluster has no operations to supersede
-        message = f"Superseded by a later change ({label_of(kind).lower()}). {warning}".rstrip()
-        supersede_operations(row, error_code="superseded", message=message)
+    if kind is not OperationKind.CREATE:  # a new cluster has no other operations
+        _make_way(row, kind, warning)
     operation = open_operation(actor, row, kind, steps, changes, **completion)
     audit.record(actor, action=f"cluster.{kind.value}_requested", target=row, changes=changes)
     return operation
+
+
+def _make_way(row: Cluster, kind: OperationKind, warning: str) -> None:
+    """Cancel the operations that a new one supersedes, and take the others along to the new generation."""
+    declared = declaration_of(kind)
+    if declared.rank is Rank.BESIDE:
+        superseded = Q(kind=kind)
+        if declared.ends_move:
+            superseded |= Q(kind=OperationKind.MOVE, move__switched_at=None)
+    else:
+        # No change takes a revocation back.
+        superseded = ~Q(kind=OperationKind.REVOKE_ACCESS)
+    if declared.steps:
+        message = f"Superseded by a later change ({label_of(kind).lower()}). {warning}".rstrip()
+        supersede_operations(row, error_code="superseded", message=message, only=superseded)
+    ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1).exclude(superseded)
+    ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)

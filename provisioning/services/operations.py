@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from django.db.models import F
+from django.db.models import F, Q
 from django.db.models.functions import Now
 
 from provisioning import workqueue
 from provisioning.conditions import from_json, to_json
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation, OperationStep
+from provisioning.policy.kinds import declaration_of
 from provisioning.services import backups
 from provisioning.services.notifications.webhook_events import announce_operation, announce_request
 from provisioning.sql import insert
@@ -53,16 +54,27 @@ def _build_step(operation: Operation, position: int, kind: StepKind) -> Operatio
     )
 
 
-def supersede_operations(row: Cluster, *, error_code: str, message: str) -> None:
-    """Cancel a cluster's open operations, and fail its pending backup."""
-    for operation in Operation.objects.filter(cluster=row, state__in=OPEN_STATES):
+def supersede_operations(row: Cluster, *, error_code: str, message: str, only: Q | None = None) -> None:
+    """Cancel a cluster's open operations, or those that match `only`, and fail the pending backup of any of them."""
+    operations = list(Operation.objects.filter(only or Q(), cluster=row, state__in=OPEN_STATES))
+    for operation in operations:
         operation.state = OperationState.CANCELLED
         operation.finished_at = Now()
         operation.error_code, operation.error_message = error_code, message
         operation.save()
         operation.steps.filter(state=StepState.RUNNING).update(finished_at=Now())
         operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
-    backups.fail_pending(row, message, is_cancelled=True)
+    if only is None or any(StepKind.TAKE_BACKUP in declaration_of(it.kind).steps for it in operations):
+        backups.fail_pending(row, message, is_cancelled=True)
+
+
+def make_due_beside(row: Cluster) -> None:
+    """Make a cluster due for a side operation. The open change keeps its deadline, its failures and its stall.
+
+    A reconciliation in progress is fenced off: it does not know the operation, and could stop the nodes that it needs.
+    """
+    fields = {"fencing_token": F("fencing_token") + 1, "lease_expires_at": None, "worker_crashes": 0}
+    Cluster.objects.filter(pk=row.pk).update(due_at=Now(), **fields)
 
 
 def make_due(row: Cluster) -> None:

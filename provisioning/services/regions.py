@@ -10,9 +10,10 @@ from django.db.models import DurationField, ExpressionWrapper, F, Q, Value
 from django.db.models.functions import Greatest, Now, Random
 
 from common.errors import Conflict
-from provisioning.models import Cluster, Region
+from provisioning.domain.enums import OPEN_STATES
+from provisioning.models import Cluster, Operation, Region
+from provisioning.policy.kinds import ROLLOUT_TIMEOUT
 from provisioning.services import drills
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from tenants import audit
 from tenants.actor import Actor
 
@@ -97,6 +98,10 @@ def _extend_rollout_deadlines(region: Region, since: datetime, *, until: datetim
     if until is None or until > since:
         rolling_out = Cluster.objects.managed().filter(region=region, rollout_deadline__gt=since)
         rolling_out.update(rollout_deadline=F("rollout_deadline") + lost)
+    # The time of each current step starts again. A worker may hold an operation's lock and wait for the region's.
+    waiting = Operation.objects.filter(cluster__region=region, state__in=OPEN_STATES, deadline_at__gt=since)
+    unlocked = waiting.select_for_update(of=("self",), no_key=True, skip_locked=True)
+    Operation.objects.filter(pk__in=unlocked.values("pk")).update(deadline_at=None)
 
 
 def record_releases(region: Region, installed: Sequence[str] | None) -> None:

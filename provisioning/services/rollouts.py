@@ -4,20 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any
 
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.domain.enums import MOVE_KINDS, OperationKind, StepKind
+from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.policy.actions import DISCARDED_WORK, has_known_fault, rollback_discards_work
-
-# A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
-# takes minutes.
-ROLLOUT_TIMEOUT = timedelta(minutes=15)
+from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_TIMEOUT
 
 # Start attempts are reset, so that only failures during this rollout count against it.
 START_FIELDS: Mapping[str, Any] = {

@@ -24,12 +24,13 @@ def fields_after(
             return backoff.without([cell_of(desired.size, node_id)]).to_fields()
         case _:
             expired = backoff.cells.keys() - backoff.list_delayed(inputs.now)
-            steady = [cell for cell in expired if observed is not None and _is_steady(desired, observed, cell)]
+            if not expired or observed is None:
+                return {}
+            is_whole = inputs.assess(observed).is_whole
+            steady = [cell for cell in expired if is_whole or _is_steady(desired, observed, cell)]
             return backoff.without(steady).to_fields() if steady else {}
 
 
 def _is_steady(desired: DesiredCluster, observed: ObservedCluster, cell: int) -> bool:
-    if planner.is_steady(desired, observed):
-        return True
     is_healthy = all(observed.node(node_id).healthy for node_id in log_nodes_of(desired.size, cell))
     return desired.size.cells > 1 and cell in observed.serving_cells and is_healthy

@@ -19,8 +19,8 @@ from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound,
 from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
-from provisioning.domain.enums import OperationKind
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
+from provisioning.policy.kinds import declaration_of
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import ViewRoute
 from provisioning.workflows.task_people import identify
@@ -49,22 +49,6 @@ _UNREACHABLE = (
     "Flowplane cannot reach this cluster’s history. Try again soon. If the cluster is healthy and this goes on, an "
     "operator has to check the connection from Flowplane to the cluster’s address."
 )
-_RESTARTS: Mapping[OperationKind | None, str] = {
-    OperationKind.CREATE: "Starting: this cluster is being created.",
-    OperationKind.RESUME: "Starting: this cluster is being resumed.",
-    OperationKind.UNDO_DELETION: "Starting: this cluster’s deletion is being undone.",
-    OperationKind.START_NEW_ENGINE: "Starting: this cluster is moving to the new engine.",
-    OperationKind.REVOKE_ACCESS: "Restarting: this cluster’s tokens are being revoked.",
-    OperationKind.MOVE: "Restarting: this cluster is moving to another region.",
-    OperationKind.RECOVER: "Starting: this cluster is being recovered in another region.",
-    OperationKind.RESTART: "Restarting: an operator has asked for that.",
-    OperationKind.CONTINUE: "Starting: this cluster is continuing without its lost data.",
-    OperationKind.RESIZE: "Restarting: this cluster is being resized.",
-    OperationKind.UPGRADE: "Restarting: this cluster is being upgraded.",
-    OperationKind.DOWNGRADE: "Restarting: this cluster is being downgraded.",
-    OperationKind.RESTORE_BACKUP: "Restarting: this cluster’s data is being restored.",
-    OperationKind.SET_ARCHIVE: "Restarting: this cluster’s point-in-time recovery is being changed.",
-}
 _NOT_ACCEPTED = (
     "The engine does not accept Flowplane’s access token. That is expected during an upgrade, and while its tokens "
     "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
@@ -157,7 +141,7 @@ def _require_permissions(actor: Actor, route: ViewRoute, response: NodeResponse)
 
 
 def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:
-    if cause := _RESTARTS.get(cluster.situation.operation):
+    if cause := declaration_of(cluster.situation.operation).pause_notice:
         return Restarting(f"{cause} Its workflows show again when its engine is ready.", internal=internal)
     return None
 

@@ -10,7 +10,8 @@ from pathlib import Path
 from django.contrib import admin
 
 from console.audit_sentences import SENTENCES, sentence_for
-from provisioning.domain.enums import MOVE_KINDS, OperationKind
+from provisioning.domain.enums import OperationKind
+from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.reconciler.engine_access import CONTINUED_AFTER_LOSS, UNKNOWN_CHANGE
 from provisioning.services.cluster.undo import REVERTIBLE_KINDS
 from provisioning.services.maintenance.waves.controls import CONTROLS

@@ -89,7 +89,7 @@ def test_a_waiting_backup_hides_neither_failures_nor_an_unhealthy_node(alice, re
 
     region.clusters[cluster.pk].blocked = {2: NodeStatus.DISK_FULL}
     reconcile_now(cluster)
-    assert report_of(cluster) == ("updating", ["degraded"])
+    assert report_of(cluster) == ("degraded", ["degraded"])
 
 
 def test_a_rolling_restart_that_does_not_end_lacks_a_node(alice, region, create):
@@ -98,8 +98,9 @@ def test_a_rolling_restart_that_does_not_end_lacks_a_node(alice, region, create)
     restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_now(cluster, 2)
     assert report_of(cluster) == ("updating", [])
-    let_pass(minutes=5)
-    assert report_of(cluster) == ("updating", ["degraded"])
+    Cluster.objects.update(observed_at=Now() - timedelta(minutes=1))
+    reconcile_now(cluster)
+    assert report_of(cluster) == ("degraded", ["degraded"])
 
 
 @pytest.mark.parametrize("sign", [("has_leaders", False), ("client_failure", "Refused.")])
@@ -110,7 +111,7 @@ def test_a_failover_is_an_outage_only_if_it_lasts(region, create, sign):
     setattr(region, *sign)
 
     reconcile_now(cluster)
-    assert report_of(cluster) == ("updating", ["degraded"])
+    assert report_of(cluster) == ("degraded", ["degraded"])
     assert Cluster.objects.filter(pk=cluster.pk, due_at__lt=Now() + timedelta(seconds=10), is_announced_unhealthy=False)
 
     let_pass(seconds=10)
@@ -127,7 +128,7 @@ def test_a_cluster_whose_nodes_all_reject_new_work_is_unhealthy(alice, region, c
     shown = selectors.cluster(alice.actor, cluster.pk)
     assert ("NewWorkRejected", NodeStatus.MEMORY_LOW.message) in [(it.reason, it.message) for it in shown.conditions]
     # The console still shows its problems, and the API still accepts the changes of a healthy engine.
-    assert (shown.is_available, shown.is_answering, shown.situation.is_available) == (False, True, True)
+    assert (shown.is_available, shown.is_answering, shown.situation.health.serves) == (False, True, True)
 
     region.clusters[cluster.pk].blocked = {}
     reconcile_now(cluster)

@@ -10,7 +10,13 @@ from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import next_action
 from tests.provisioning.snapshots import HEALTHY, STOPPED, desired
 
-ONLY_IF_FALSE = {ConditionType.MANAGEABLE, ConditionType.REVOCATIONS_DELIVERED, ConditionType.HISTORY_KEPT}
+ONLY_IF_FALSE = {
+    ConditionType.NODES_HEALTHY,
+    ConditionType.DISKS_SIZED,
+    ConditionType.MANAGEABLE,
+    ConditionType.REVOCATIONS_DELIVERED,
+    ConditionType.HISTORY_KEPT,
+}
 
 
 def conditions_by_type(

@@ -12,9 +12,9 @@ from provisioning import selectors, services
 from provisioning.domain.enums import OperationState
 from provisioning.errors import InMaintenance
 from provisioning.models import Cluster, Region
+from provisioning.policy.kinds import ROLLOUT_TIMEOUT
 from provisioning.services import regions
 from provisioning.services.cluster import schedules
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from tenants.actor import SYSTEM
 from tests.factories import Person
 from tests.provisioning.conftest import cluster_request

@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from provisioning.domain.enums import StepKind
+from provisioning.domain.health import assess
 from provisioning.domain.spec import (
     STOP_GRACE_SECONDS,
     BackupRef,
@@ -37,7 +38,6 @@ from provisioning.planner import (
     StopEngine,
     TakeBackup,
     Wait,
-    is_steady,
     next_action,
     simulate,
 )
@@ -472,7 +472,7 @@ def test_the_planner_converges_from_any_observed_state(
         pytest.fail(f"still not converged: {observed}")
     match target.lifecycle:
         case Lifecycle.RUNNING:
-            assert is_steady(target, observed)
+            assert assess(target, observed).is_whole
             assert {node.node_id for node in observed.nodes} == set(target.node_ids)
             assert all(node.running and node.digest == target.digest for node in observed.nodes)
             assert all(node.has_desired_data for node in observed.nodes)
@@ -525,7 +525,7 @@ def test_a_rolling_restart_stops_one_node_at_a_time(world: tuple[DesiredCluster,
             node_ids = set(target.node_ids)
             others = [observed.node(node_id) for node_id in node_ids - {*action.node_ids}]
             assert all(node.running and node.healthy and not node.stopping for node in others)
-            assert is_steady(target, observed) or not observed.node(fresh[0]).healthy
+            assert assess(target, observed).is_whole or not observed.node(fresh[0]).healthy
             assert target.size.replication_factor > 1
             assert observed.available
 
@@ -538,6 +538,6 @@ def test_data_is_deleted_only_when_the_desired_state_requires_it(world: tuple[De
         assert target.lifecycle is Lifecycle.DELETED
     if isinstance(action, RetireNodes):
         assert not set(action.node_ids) & set(target.node_ids)
-        assert is_steady(target, observed)
+        assert assess(target, observed).is_whole
     if isinstance(action, DiscardPrevious):
-        assert is_steady(target, observed)
+        assert assess(target, observed).is_whole

@@ -32,7 +32,8 @@ from console.views.common import (
 )
 from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
-from provisioning.domain.enums import OperationKind, StepKind, StepState
+from provisioning.domain.enums import StepKind, StepState
+from provisioning.policy.kinds import SIDE_KINDS
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime, topology
 from provisioning.selectors.costs import cluster_costs
 from provisioning.selectors.quota import cluster_quota
@@ -272,12 +273,16 @@ def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> Cal
 def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     detail = selectors.cluster(actor, cluster_id)
     history = selectors.operations_of(actor, parse_page("6", ""), cluster_id).items
-    in_progress = next((entry for entry in history if entry.is_open), None)
-    if detail.current_operation_id != (in_progress.id if in_progress else None):
+    open_ids = [entry.id for entry in history if entry.is_open]
+    if detail.current_operation_id not in (open_ids or [None]):
         # An operation started or finished between the two reads, and the page would contradict itself.
         detail = selectors.cluster(actor, cluster_id)
-    # A new name or schedule must not hide a failure that can still be retried.
-    latest = next((entry for entry in history if entry.kind is not OperationKind.UPDATE), None)
+    in_progress = next((entry for entry in history if entry.id == detail.current_operation_id), None)
+    if in_progress is None and detail.current_operation_id is not None:
+        # Backups have run beside it, and fill the history's first page.
+        in_progress = selectors.operation(actor, detail.current_operation_id)
+    # A new name or a backup must not hide a failure that can still be retried.
+    latest = next((entry for entry in history if entry.kind not in SIDE_KINDS or entry.error_code), None)
     is_unresolved = latest is not None and latest.error_code and (latest.can_retry or latest is history[0])
     operation = in_progress or (latest if is_unresolved else None)
     return {
@@ -308,6 +313,7 @@ def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) ->
         detail.archive_warning,
         detail.history_warning,
         detail.cells_warning,
+        detail.nodes_warning,
         *([operation.waits_for, operation.error_message] if operation else []),
     ]
     if refusal := policy.maintenance_refusal(detail.situation):

@@ -101,6 +101,10 @@ class OperationSchema(ResponseSchema):
     created_at = serializers.DateTimeField()
     started_at = serializers.DateTimeField(allow_null=True)
     finished_at = serializers.DateTimeField(allow_null=True)
+    deadline_at = serializers.DateTimeField(
+        allow_null=True,
+        help_text="When the current step must end. The operation then fails, or alerts if it cannot be undone.",
+    )
     error = OperationErrorSchema(allow_null=True)
     steps = StepSchema(many=True)
     can_cancel = serializers.BooleanField()

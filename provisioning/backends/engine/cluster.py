@@ -85,9 +85,11 @@ def with_health(
     waits_for = observed.waits_for or choose_message(size, ((node_id, _CUT_OFF) for node_id in sorted(cut_off)))
     if down and down != needed:
         waits_for = f"Cell {min(down)} is not serving. {waits_for}".strip()
+    # A node that is cut off waits for others, even if it is also short of room.
+    nodes = (replace(it, healthy=False, has_fault=False) if it.node_id in cut_off else it for it in observed.nodes)
     return replace(
         observed,
-        nodes=tuple(replace(node, healthy=False) if node.node_id in cut_off else node for node in observed.nodes),
+        nodes=tuple(nodes),
         available=needed <= serving_cells,
         serving_cells=serving_cells,
         healthy_partitions=sum(min(count, cell_partitions) for count in healthy),

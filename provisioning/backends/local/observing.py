@@ -33,7 +33,14 @@ from provisioning.backends.local.status import find_report
 from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode
+from provisioning.domain.spec import (
+    STOP_GRACE_SECONDS,
+    DesiredCluster,
+    Endpoint,
+    NodeExit,
+    ObservedCluster,
+    ObservedNode,
+)
 
 DATA_MISSING = with_note(
     "The folder with this cluster's data is missing, and Flowplane does not start an engine on an empty one. An "
@@ -79,13 +86,15 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
     down_first = sorted(states, key=lambda state: state.node.running)
     port = next(iter(records.values())).ports.grpc
     running = [records[folder] for folder, state in zip(folders, states, strict=True) if state.node.running]
+    # A replica that is down deletes its rollback data when it is back.
+    able_to_discard = [state.node.node_id for state in states if state.node.responds or desired.size.nodes == 1]
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
         data=download.state,
         data_detail=download.message,
         restore_fault=download.fault,
         has_outdated_settings=any(_has_outdated_settings(record, settings) for record in running),
-        keeps_previous=any(folder.keeps_previous for folder in folders),
+        keeps_previous=any(cluster.node(node_id).keeps_previous for node_id in able_to_discard),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         exits=tuple(state.exit for state in states if state.exit),
@@ -136,6 +145,9 @@ def _observe_node(
         return _observe_exited(node, desired, folder, record)
     node = replace(node, run=_run_of(record))
     if (stopping_seconds := record.stopping_seconds(folder)) is not None:
+        if not record.process.is_being_killed():
+            # Only a worker sends the kill. A node must not count as unreachable because no worker has run.
+            stopping_seconds = min(stopping_seconds, STOP_GRACE_SECONDS)
         node = replace(node, running=True, stopping=True, stopping_seconds=stopping_seconds)
         return _NodeState(node, waits_for=NodeStatus.STOPPING.message, last_exit=record.last_exit)
     state = _observe_running(node, desired, folder, record)

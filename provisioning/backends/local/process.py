@@ -52,6 +52,14 @@ class ProcessId:
             and self.boot_id == read_boot_id()
         )
 
+    def is_being_killed(self) -> bool:
+        """Return whether it has been sent SIGKILL, and has not exited yet."""
+        with suppress(OSError):
+            for line in Path(f"/proc/{self.pid}/status").read_text().splitlines():
+                if line.startswith("ShdPnd:"):
+                    return bool(int(line.split()[1], 16) & (1 << (signal.SIGKILL - 1)))
+        return False
+
     @contextmanager
     def handle(self) -> Iterator[int | None]:
         """Yield a pidfd for this process, or None if it has exited.

@@ -9,7 +9,7 @@ import pwd
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -35,7 +35,7 @@ from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, DesiredCluster
-from provisioning.errors import Fenced, RegionUnreachable
+from provisioning.errors import Fenced, PortTaken, RegionUnreachable
 
 LAUNCHER = Path(__file__).with_name("launch.py")
 # An exiting process releases its locks a few milliseconds later.
@@ -70,9 +70,25 @@ class EngineStarter:
         lost_cells = self._find_lost_cells([node for node in nodes if node not in given_up])
         # A cell that waits for its data must not keep the other cells down.
         if intact := [node for node in nodes if self._cell_of(node) not in lost_cells]:
-            self._start(intact)
+            self._start_those_that_can(intact)
         if lost_cells:
             raise self._lost_data_error(lost_cells)
+
+    def _start_those_that_can(self, nodes: Sequence[NodeFolder]) -> None:
+        """Start the nodes together, or else one by one: a replica with a broken disk must not keep the others down."""
+        try:
+            self._start(nodes)
+        except (OSError, Permanent, PortTaken, RegionUnreachable) as error:
+            if self.desired.size.replication_factor == 1 or not self.desired.requires_data:
+                raise
+            for node in nodes:
+                with suppress(OSError, Permanent, PortTaken, RegionUnreachable):
+                    if len(nodes) > 1 and find_running(node) is None:
+                        self._start([node])
+            if isinstance(error, Permanent) and any(map(find_running, self.cluster.nodes())):
+                # A permanent error would stall the cluster, although the other nodes can do without this one.
+                raise Temporary(error.message, internal=error.internal) from error
+            raise
 
     def _start(self, nodes: Sequence[NodeFolder]) -> None:
         self._refuse_to_split()

@@ -29,11 +29,11 @@ NEW_STORE = "Flowplane (new backup store)"
 NEW_SETTINGS = "Flowplane (new region settings)"
 _IS_AUTOMATIC = Q(kind=OperationKind.RESTART, actor_label__in=(NEW_STORE, NEW_SETTINGS))
 _IS_OPEN = Q(state__in=OPEN_STATES)
-# A failed restart keeps its slot until a person retries it or changes the cluster.
+# A failed restart keeps its slot until the cluster is up to date, or a person retries it or changes the cluster.
 _HAS_STALLED = Q(
     state=OperationState.FAILED,
     spec_generation=F("cluster__spec_generation"),
-    cluster__conditions__contains=[{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}],
+    cluster__conditions__contains=[{"type": ConditionType.UP_TO_DATE, "status": ConditionStatus.FALSE}],
 )
 # Workers with different settings must not restart a cluster back and forth.
 _BLOCKS_RESTART = _IS_OPEN | Q(_IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)

@@ -12,9 +12,11 @@ from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.models import Backup, Cluster, Operation, Size
+from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.moves.warnings import describe_lost_labels, describe_move
 from provisioning.services.rollouts import plan_interruption
+from provisioning.services.validating.revocations import describe_revocation_limits
 from provisioning.services.validating.validation import Changes
 
 _FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
@@ -71,6 +73,8 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
             return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS))
         case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
             return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(*changes["plan_type"])))
+        case OperationKind.REVOKE_ACCESS if limits := describe_revocation_limits(row):
+            return Losses((limits,))
         case OperationKind.MOVE | OperationKind.RECOVER:
             return Losses(describe_move(row, changes["region"][1], is_recovery=StepKind.FENCE in steps))
         case _:
@@ -158,7 +162,7 @@ def count_lost_backups(row: Cluster, changes: Changes) -> int:
 def warn_of_backup_labels(operation: Operation) -> tuple[str, ...]:
     """Warn if a backup's data goes to a region with fewer labels. Older clusters have not stored what they require."""
     row = operation.cluster
-    if operation.kind not in (OperationKind.CREATE, OperationKind.RESTORE_BACKUP) or row.data_source is None:
+    if not declaration_of(operation.kind).reads_backup or row.data_source is None:
         return ()
     warning = describe_lost_labels(row.data_source.cluster.region, row.region)
     return (warning,) if warning else ()

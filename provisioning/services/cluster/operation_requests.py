@@ -2,39 +2,43 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models import Q
 from django.db.models.functions import Now
 
 from common.errors import NotFound
 from provisioning import policy, workqueue
 from provisioning import selectors as read
-from provisioning.domain.enums import (
-    RELEASE_CHANGES,
-    BackupReason,
-    OperationKind,
-    OperationState,
-    StepKind,
-    StepState,
-)
+from provisioning.domain.enums import BackupReason, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation
 from provisioning.policy import Change, Control
+from provisioning.policy.declaration import Rank, Undo
+from provisioning.policy.kinds import ROLLOUT_TIMEOUT, declaration_of
 from provisioning.services import drills, orphans
 from provisioning.services.backups import purge_backups, request_backup
 from provisioning.services.changes import apply_change
 from provisioning.services.cluster.clusters import request_deletion, resume_cluster, suspend_cluster, undo_deletion
 from provisioning.services.cluster.undo import (
-    REVERTIBLE_KINDS,
     soft_delete_cluster,
     validate_rollback,
 )
 from provisioning.services.notifications.webhook_events import announce_operation
-from provisioning.services.operations import make_due, supersede_operations
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT
+from provisioning.services.operations import make_due, make_due_beside, supersede_operations
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
+
+# The service of each kind that a declaration names as its undo. A cancelled creation has nothing to keep.
+_OPPOSITE_REQUESTS: dict[OperationKind, Callable[..., Operation]] = {
+    OperationKind.DELETE: partial(request_deletion, purge=True),
+    OperationKind.UNDO_DELETION: undo_deletion,
+    OperationKind.SUSPEND: suspend_cluster,
+    OperationKind.RESUME: resume_cluster,
+}
 
 
 @transaction.atomic
@@ -51,28 +55,33 @@ def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     if operation.cluster.drill_of_id is not None:
         audit.record(actor, action="operation.cancelled", target=operation)
         return drills.delete_copy(operation.cluster, error_code="cancelled", message="The restore test was cancelled.")
-    if kind is OperationKind.CREATE:
-        return request_deletion(actor=actor, cluster_id=cluster_id, purge=True)
-    if kind is OperationKind.BACK_UP:
-        return _abandon(actor, operation, "The backup was cancelled.")
-    if kind is OperationKind.MOVE:
-        make_due(operation.cluster)
-        workqueue.notify_on_commit(cluster_id)
-        return _abandon(actor, operation, "The move was cancelled.")
-    if kind in REVERTIBLE_KINDS:
+    undo = declaration_of(kind).undo
+    if isinstance(undo, OperationKind):
+        return _OPPOSITE_REQUESTS[undo](actor=actor, cluster_id=cluster_id)
+    if undo is Undo.ROLL_BACK:
         validator = validate_rollback(operation, read.operation_situation_of(operation).started_steps)
         return apply_change(actor, cluster_id, None, Change.ROLL_BACK, validator)
-    opposite = {
-        OperationKind.SUSPEND: resume_cluster,
-        OperationKind.RESUME: suspend_cluster,
-        OperationKind.DELETE: undo_deletion,
-    }[kind]
-    return opposite(actor=actor, cluster_id=cluster_id)
+    return _abandon(actor, operation)
 
 
-def _abandon(actor: Actor, operation: Operation, message: str) -> Operation:
+def _make_due_for(operation: Operation) -> None:
+    """Have a worker take up an operation again. A side operation leaves the open change's attempts as they are."""
+    row = operation.cluster
+    if declaration_of(operation.kind).rank is Rank.BESIDE:
+        make_due_beside(row)
+    else:
+        make_due(row)
+        if row.rollout_deadline is not None:
+            Cluster.objects.filter(pk=row.pk).update(rollout_deadline=Now() + ROLLOUT_TIMEOUT)
+    workqueue.notify_on_commit(row.pk)
+
+
+def _abandon(actor: Actor, operation: Operation) -> Operation:
     """Cancel an operation that has not changed the desired state. The clock process removes its partial results."""
-    supersede_operations(operation.cluster, error_code="cancelled", message=message)
+    _make_due_for(operation)
+    noun = "backup" if operation.kind == OperationKind.BACK_UP else operation.kind
+    message = f"The {noun} was cancelled."
+    supersede_operations(operation.cluster, error_code="cancelled", message=message, only=Q(pk=operation.pk))
     audit.record(actor, action="operation.cancelled", target=operation)
     operation.refresh_from_db()
     return operation
@@ -91,6 +100,7 @@ def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     orphans.record_force_delete(row, by=actor.label)
     # This locks the region row to update its cluster count. Lock it before the backups, as cluster creation does.
     soft_delete_cluster(row)
+    supersede_operations(row, error_code="superseded", message="The cluster was deleted.", only=~Q(pk=operation.pk))
     if row.drill_of_id is None and not operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists():
         purge_backups(row)
     message = "Force deleted. Any remaining resources are recorded, and removed when the region allows."
@@ -115,11 +125,8 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     operation = _lock_operation(actor, operation_id, Control.RETRY)
     row = operation.cluster
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
-        request_backup(row, RELEASE_CHANGES.get(OperationKind(operation.kind), BackupReason.MANUAL))
-    had_deadline = row.rollout_deadline is not None
-    make_due(row)
-    if had_deadline:
-        Cluster.objects.filter(pk=row.pk).update(rollout_deadline=Now() + ROLLOUT_TIMEOUT)
+        request_backup(row, declaration_of(operation.kind).backup_first or BackupReason.MANUAL)
+    _make_due_for(operation)
     retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
     # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
     retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
@@ -128,11 +135,11 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     operation.attempts += 1
     operation.error_code = operation.error_message = ""
     operation.finished_at = None
+    operation.deadline_at, operation.timed_steps = None, []
     operation.save()
     audit.record(
         actor, action="operation.retry_requested", target=operation, changes={"attempts": [None, operation.attempts]}
     )
-    workqueue.notify_on_commit(operation.cluster_id)
     return operation
 
 

@@ -16,8 +16,11 @@ from provisioning.domain.enums import (
     OperationKind,
     StepKind,
 )
+from provisioning.domain.health import describe_missing
 from provisioning.domain.releases import is_managed
-from provisioning.models import Backup, Operation
+from provisioning.models import Backup, Cluster, Operation
+from provisioning.policy.declaration import Need, Rank
+from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
 from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels
@@ -28,6 +31,7 @@ from provisioning.services.cluster.undo import (
     is_reversible,
 )
 from provisioning.services.operations import Changes
+from provisioning.services.rollouts import plan_interruption
 from provisioning.services.validating.release_changes import can_change_back
 from tenants.actor import Actor
 
@@ -123,9 +127,30 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
         cost=estimate_change(operation.cluster, load_footprint(operation.cluster_id), footprint),
-        warnings=(*lost_labels, *losses.warnings),
+        warnings=(*lost_labels, *losses.warnings, *_warn_of_faults(operation, steps)),
         backups_deleted=losses.backups,
     )
+
+
+def _warn_of_faults(operation: Operation, steps: Sequence[StepKind]) -> list[str]:
+    """Say what a missing node means for a change, and whether the change ends a rollout that waits."""
+    declared = declaration_of(operation.kind)
+    warnings = []
+    if steps and (missing := operation.cluster.health.missing_nodes):
+        if declared.needs is Need.NO_MISSING_NODE:
+            warnings.append(
+                f"{describe_missing(missing)} This change fails unless every node that it keeps comes back."
+            )
+        else:
+            warnings.append(f"{describe_missing(missing)} This operation runs on the other nodes.")
+    if declared.rank is Rank.CURE:
+        # The previewed change has ended the rollout in its own row, so only the stored row still shows it.
+        rollout = plan_interruption(Cluster.objects.get(pk=operation.cluster_id)).rolled_back
+        if rollout is not None and rollout.kind != operation.kind:
+            warnings.append(
+                f"The waiting operation “{declaration_of(rollout.kind).title}” is cancelled and rolled back."
+            )
+    return warnings
 
 
 def _without_unsaved_backup(changes: Changes) -> Changes:

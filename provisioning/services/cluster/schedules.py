@@ -9,14 +9,15 @@ from typing import Any
 from uuid import UUID
 
 from django.db import transaction
-from django.db.models import Exists, F, OuterRef, QuerySet
+from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState
+from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, OperationKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import InMaintenance, NoRegionAvailable, OperationInProgress
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
+from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.services import drills
 from provisioning.services.cluster.clusters import back_up_cluster
 from provisioning.sql import is_unavailable
@@ -30,13 +31,22 @@ BATCH = 50
 # The delay before retrying a scheduled run that could not start.
 RETRY_DELAY = timedelta(hours=1)
 
+# A scheduled backup waits this long for an open operation.
+MAX_BACKUP_DELAY = timedelta(minutes=5)
+
 # A restore test fails if its copy gets no capacity or is not healthy within this time.
 DRILL_TIMEOUT = timedelta(hours=1)
 
 
 def start_due_backups() -> int:
     """Start the backups that are due, and return how many started. A rejected backup is retried an hour later."""
-    due = _idle_and_due("backup_due_at").values("pk", "organization_id", "backup_every_hours", "backup_due_at")
+    # A backup lets a new operation finish, but does not wait for one that is held up. A move takes its own backups.
+    is_awaited = Q(created_at__gt=Now() - MAX_BACKUP_DELAY) | Q(
+        kind__in=(OperationKind.BACK_UP, *MOVE_KINDS), move__switched_at=None
+    )
+    due = _idle_and_due("backup_due_at", is_awaited).values(
+        "pk", "organization_id", "backup_every_hours", "backup_due_at"
+    )
     return sum(_try_start(_start_backup, row, "backup_due_at") for row in due[:BATCH])
 
 
@@ -71,7 +81,7 @@ def _start_backup(row: dict[str, Any]) -> bool:
 
 def start_due_drills() -> int:
     """Start the restore tests that are due, each on its cluster's newest backup. Return how many started."""
-    due = _idle_and_due("drill_due_at").values("pk", "organization_id", "drill_every_days", "drill_due_at")
+    due = _idle_and_due("drill_due_at", Q()).values("pk", "organization_id", "drill_every_days", "drill_due_at")
     return sum(_try_start(_start_drill, row, "drill_due_at") for row in due[:BATCH])
 
 
@@ -118,9 +128,12 @@ def _timed_out_copies() -> QuerySet[Cluster]:
     return drills.in_progress().filter(created_at__lt=Now() - DRILL_TIMEOUT, region__maintenance_since=None)
 
 
-def _idle_and_due(field: str) -> Any:
-    """Return idle running clusters whose `field` is due, most overdue first. Skips regions in maintenance."""
-    busy = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
+def _idle_and_due(field: str, is_awaited: Q) -> Any:
+    """Return running clusters whose `field` is due, most overdue first.
+
+    Skips those with an open operation that `is_awaited` matches, and regions in maintenance.
+    """
+    busy = Operation.objects.filter(is_awaited, cluster=OuterRef("pk"), state__in=OPEN_STATES)
     rows = Cluster.objects.managed().filter(lifecycle=Lifecycle.RUNNING, pause_reason="", drill_of=None)
     rows = rows.filter(region__maintenance_since=None)
     return rows.filter(~Exists(busy), **{f"{field}__lte": Now()}).order_by(F(field))

@@ -10,70 +10,17 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.layouts import GROWING_NUMBERS
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, Size
+from provisioning.policy.kinds import RELEASE_CHANGES, declaration_of
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validating.limits import require_capacity_to_resize
 from provisioning.services.validating.resizes import plan_resize
 from provisioning.services.validating.validation import Changes, ChangeValidator, ValidatedChange
 from tenants import services as tenancy
 
-# Changes that can be rolled back, because their previous state is recorded and still exists.
-REVERTIBLE_KINDS = frozenset({OperationKind.RESIZE, *RELEASE_CHANGES, OperationKind.RESTORE_BACKUP})
-
-# Changes that cannot be undone once completed.
-_IRREVERSIBLE_KINDS = frozenset(
-    {
-        OperationKind.REVOKE_ACCESS,
-        OperationKind.RESTART,
-        OperationKind.RECOVER,
-        OperationKind.CONTINUE,
-        OperationKind.RESTORE_BACKUP,
-        OperationKind.START_NEW_ENGINE,
-        OperationKind.STOP_FORMER,
-        OperationKind.DELETE_FORMER,
-    }
-)
-
-_UNDO_TEXTS: dict[OperationKind, str] = {
-    OperationKind.CREATE: "Delete the cluster.",
-    OperationKind.UPDATE: "Change the settings back.",
-    OperationKind.SUSPEND: "Resume the cluster. Its data is kept.",
-    OperationKind.RESUME: "Suspend the cluster again.",
-    OperationKind.UNDO_DELETION: "Delete the cluster again.",
-    OperationKind.REVOKE_ACCESS: "Revoked tokens stay invalid.",
-    OperationKind.RESTART: "There is nothing to undo: data and settings stay as they are.",
-    OperationKind.RESIZE: (
-        "Resize the cluster to its previous size. Its data is kept. A resize that fails is rolled back automatically."
-    ),
-    OperationKind.BACK_UP: "Cancel the backup, or delete it later. The engine and its data are not affected.",
-    OperationKind.RESTORE_BACKUP: (
-        "The current data is kept until the engine is healthy on the backup’s data. Until then you can cancel the "
-        "restore, and the cluster rolls back automatically if it is not healthy in time. Once the restore completes, "
-        "everything since the backup is permanently lost."
-    ),
-    OperationKind.MOVE: (
-        "You can cancel the move until it switches regions, and the cluster stays where it is if a step fails. After "
-        "that, move it back."
-    ),
-    OperationKind.RECOVER: (
-        "The old engine never serves again. If its region comes back, its files are kept for an operator for 7 days."
-    ),
-    OperationKind.CONTINUE: "The lost disks’ data cannot be used afterwards. Backups can still be restored.",
-    OperationKind.SET_ARCHIVE: "Turn point-in-time recovery off again. That restarts the engine once more.",
-    OperationKind.START_NEW_ENGINE: (
-        "Flowplane cannot start the former engine again. The new engine starts empty: running instances are not "
-        "migrated, and you must redeploy your processes. The old data and backups are kept until you delete them."
-    ),
-    OperationKind.STOP_FORMER: (
-        "Flowplane cannot start the former engine again. Its data and backups are kept until you delete them."
-    ),
-    OperationKind.DELETE_FORMER: (
-        "The former engine’s data is permanently deleted. Its backups are kept until you delete them."
-    ),
-}
 _CONVERSION_UNDO_TEXT = (
     "Until the nodes have joined, you can cancel the resize, and it goes back by itself if it fails. After that, the "
     "cluster cannot go back to one node or to fewer partitions. Earlier backups can still be restored."
@@ -142,7 +89,7 @@ def is_reversible(kind: OperationKind, steps: Sequence[StepKind], changes: Chang
         return can_undo_release
     if kind is OperationKind.RESIZE:
         return changes.keys().isdisjoint(GROWING_NUMBERS)
-    is_final = kind in _IRREVERSIBLE_KINDS or StepKind.STOP_FORMER in steps or _shortens_archive(changes)
+    is_final = not declaration_of(kind).is_reversible or StepKind.STOP_FORMER in steps or _shortens_archive(changes)
     return not is_final and (kind is not OperationKind.DELETE or StepKind.UNDO_WINDOW in steps)
 
 
@@ -190,12 +137,10 @@ def _describe_undo_by_kind(kind: OperationKind, steps: Sequence[StepKind]) -> st
     match kind:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps and StepKind.STOP_FORMER in steps:
             return "Flowplane cannot start the former engine again. To keep its data, undo the deletion in time."
-        case OperationKind.DELETE if StepKind.UNDO_WINDOW in steps:
-            return "Undo the deletion while its undo window is open."
-        case OperationKind.DELETE:
+        case OperationKind.DELETE if StepKind.UNDO_WINDOW not in steps:
             return "The cluster’s data and all its backups are deleted immediately."
         case _:
-            return _UNDO_TEXTS[kind]
+            return declaration_of(kind).how_to_undo
 
 
 def soft_delete_cluster(row: Cluster) -> None:

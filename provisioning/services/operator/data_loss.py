@@ -18,7 +18,7 @@ _STEPS = (StepKind.CONTINUE, StepKind.AWAIT_HEALTHY, StepKind.DISCARD_PREVIOUS)
 
 def continue_after_loss(run: ActionRun, row: Cluster) -> None:
     """Record the decision, and say what it gives up and what the alternative is."""
-    run.change(_accept_loss, row)
+    run.change(accept_loss, row)
     run.notes.append(_loss_of(row).describe())
     run.notes.append("Any acknowledged work that the remaining data lacks is permanently lost.")
     if run.is_dry_run:
@@ -27,7 +27,8 @@ def continue_after_loss(run: ActionRun, row: Cluster) -> None:
             run.notes.append("The team can also restore a point in time, which may be later than the remaining data.")
 
 
-def _accept_loss(*, actor: Actor, cluster_id: UUID) -> Operation:
+def accept_loss(*, actor: Actor, cluster_id: UUID) -> Operation:
+    """Request that a cluster continues from its remaining data."""
     return apply_change(actor, cluster_id, None, Change.CONTINUE, _validate)
 
 

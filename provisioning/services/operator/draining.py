@@ -13,11 +13,12 @@ from django.db.models import OuterRef, Subquery
 from common.errors import Conflict
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.domain.enums import MOVE_KINDS, Phase, label_of
+from provisioning.domain.enums import Phase, label_of
 from provisioning.domain.placement import format_minute
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Cluster, PendingMaintenance, Region
+from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.policy.maintenance import GRACE, NOTICE, MaintenanceKind, MaintenanceState
 from provisioning.selectors.moves import choose_target, list_targets
 from provisioning.selectors.situations import situation_of

@@ -13,7 +13,8 @@ from provisioning.policy.actions import DISCARDED_WORK
 from provisioning.services.cluster.clusters import revoke_access
 from provisioning.services.cluster.operation_requests import cancel_operation
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.rollouts import plan_interruption
+from provisioning.services.rollouts import RolloutInterruption, plan_interruption
+from provisioning.services.validating.revocations import describe_revocation_limits
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.models import Credential, Organization
@@ -39,7 +40,8 @@ def revoke_of_organization(run: ActionRun, row: Organization) -> None:
 def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySet[Cluster]) -> None:
     # This locks the audiences, so no credential is added to them after the list below is read.
     for cluster in clusters.filter(deleted_at=None, drill_of=None).order_by("name"):
-        interruption = plan_interruption(cluster)
+        # Only an older engine has to restart for a revocation.
+        interruption = plan_interruption(cluster) if describe_revocation_limits(cluster) else RolloutInterruption({})
         try:
             run.change(_revoke_tokens, cluster, rollout=interruption.rolled_back)
         except Conflict as error:
@@ -61,7 +63,7 @@ def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySe
 
 @transaction.atomic
 def _revoke_tokens(*, actor: Actor, cluster_id: UUID, rollout: Operation | None) -> Operation:
-    """Cancel a rollout first, or an intruder could keep tokens valid by starting one."""
+    """Cancel a rollout first, or an intruder could delay that restart by starting one."""
     if rollout:
         cancel_operation(actor=actor, operation_id=rollout.pk)
     return revoke_access(actor=actor, cluster_id=cluster_id)

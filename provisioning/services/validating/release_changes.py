@@ -6,11 +6,12 @@ from dataclasses import replace
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, StepKind
+from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.releases import data_format_of, version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import UnsupportedChange
 from provisioning.models import Cluster, Release
+from provisioning.policy.kinds import RELEASE_CHANGES
 from provisioning.services import rollouts
 from provisioning.services.validating.region_choice import require_open, require_release
 from provisioning.services.validating.validation import (

@@ -14,6 +14,7 @@ from provisioning import planner
 from provisioning import selectors as read
 from provisioning.domain import layouts
 from provisioning.domain.enums import OperationKind
+from provisioning.domain.health import NodeState
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Fenced, NotAvailable, OperationInProgress, UnsupportedChange
 from provisioning.models import Cluster, Size
@@ -23,6 +24,7 @@ from provisioning.services.validating.validation import (
     ChangeValidator,
     ValidatedChange,
     get_size,
+    require_health,
     require_runnable_size,
 )
 
@@ -50,9 +52,21 @@ def validate_resize(size_slug: str) -> ChangeValidator:
         if layouts.growth_of(row.layout, size):
             _require_no_less_room(row.previous_size or row.size, size)
         limits.require_capacity_to_resize(row, size)
+        require_health(row, OperationKind.RESIZE, cured_nodes=_list_cured_nodes(row, size))
         return plan_resize(row, size)
 
     return validate
+
+
+def _list_cured_nodes(row: Cluster, size: Size) -> list[int]:
+    """Return the nodes that a size retires, and those that may have failed for lack of the room that it adds."""
+    if size.pk == row.previous_size_id:
+        return list(range(row.size.nodes))
+    node_ids = list(range(size.nodes, row.size.nodes))
+    # More partitions could not be taken back if the node stayed down.
+    if size.has_more_room_than(row.size) and not layouts.growth_of(row.layout, size):
+        node_ids += row.health.list_nodes(NodeState.FAULTY)
+    return node_ids
 
 
 def _cell_refusal(row: Cluster, size: Size) -> str:

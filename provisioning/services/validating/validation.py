@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any, cast
@@ -24,6 +24,7 @@ from provisioning.domain.enums import (
     Stage,
     StepKind,
 )
+from provisioning.domain.health import NodeState
 from provisioning.domain.releases import CURRENT_RELEASE, FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.spec import ClusterRequest, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import (
@@ -31,6 +32,8 @@ from provisioning.errors import (
     InvalidSpec,
 )
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
+from provisioning.policy.kinds import declaration_of
+from provisioning.policy.needs import health_refusal
 from provisioning.services import rollouts
 from provisioning.services.validating import limits, region_choice
 from tenants import audit
@@ -305,7 +308,15 @@ def validate_resume(row: Cluster) -> ValidatedChange:
     )
 
 
+def require_health(row: Cluster, kind: OperationKind, *, cured_nodes: Collection[int]) -> None:
+    """Refuse a change that lacks a node, unless it may bring back that node or no longer needs it."""
+    if row.health.missing_nodes:
+        policy.enforce(health_refusal(declaration_of(kind), read.load_situation(row), cured_nodes=cured_nodes))
+
+
 def validate_restart(row: Cluster) -> ValidatedChange:
+    reachable = [node.node_id for node in row.health.nodes if node.state is not NodeState.UNREACHABLE]
+    require_health(row, OperationKind.RESTART, cured_nodes=reachable)
     count = row.requested_restarts + 1
     desired = replace(read.desired_of(row, lifecycle=Lifecycle.RUNNING), requested_restarts=count)
     fields, steps = {"requested_restarts": count}, planner.simulate(desired, read.last_observed(row))

@@ -6,6 +6,7 @@ from provisioning.conditions import derive
 from provisioning.domain.enums import STEP_TITLES, OperationKind, Phase, StepKind, summarize
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.planner import next_action
+from provisioning.policy.kinds import declaration_of
 from tests.provisioning.snapshots import HEALTHY, NOTHING, STOPPED, desired
 
 
@@ -14,7 +15,9 @@ def phase(
 ) -> Phase:
     target = desired(lifecycle)
     conditions = derive(target, observed, next_action(target, observed), deletion_requested=False)
-    return summarize(conditions, lifecycle=lifecycle, was_healthy=was_healthy, operation=operation)
+    return summarize(
+        conditions, lifecycle=lifecycle, was_healthy=was_healthy, during=operation and declaration_of(operation).phase
+    )
 
 
 @pytest.mark.parametrize(
@@ -48,12 +51,18 @@ def test_conditions_of_an_older_generation_do_not_count_as_converged() -> None:
     ]:
         older = desired(Lifecycle.SUSPENDED if observed is STOPPED else Lifecycle.RUNNING)
         conditions = derive(older, observed, next_action(older, observed), deletion_requested=False)
-        phase = summarize(conditions, lifecycle=lifecycle, was_healthy=True, operation=operation, is_observed=False)
+        phase = summarize(
+            conditions,
+            lifecycle=lifecycle,
+            was_healthy=True,
+            during=operation and declaration_of(operation).phase,
+            is_observed=False,
+        )
         assert phase is expected
 
 
 def test_phase_of_a_deletion() -> None:
-    common = {"lifecycle": Lifecycle.DELETED, "was_healthy": True, "operation": OperationKind.DELETE}
+    common = {"lifecycle": Lifecycle.DELETED, "was_healthy": True, "during": Phase.UPDATING}
     assert summarize((), **common, undo_window_open=True) is Phase.DELETION_SCHEDULED  # type: ignore[arg-type]
     assert summarize((), **common) is Phase.DELETING  # type: ignore[arg-type]
     assert summarize((), **common, is_deleted=True) is Phase.DELETED  # type: ignore[arg-type]

@@ -74,7 +74,7 @@ def test_a_cell_that_waits_for_its_next_start_does_not_hold_up_the_other():
     assert plan(observe(INTACT, crashing), delayed) == (StopEngine, 2)
 
 
-def test_cells_that_restart_together_keep_serving_until_a_stuck_node_has_gone():
+def test_cells_that_restart_together_keep_serving_while_a_change_waits_for_a_stuck_node():
     single_nodes = replace(DESIRED, size=replace(SIZE, cells=2, nodes=2, partitions=2))
-    assert plan(observe("outdated", "stuck"), single_nodes) == (StopEngine, 1)
+    assert plan(observe("outdated", "stuck"), replace(single_nodes, waits_for_all_cells=True)) is Wait
     assert plan(observe("outdated", "stopping"), single_nodes) == (StopEngine, 0, 1)

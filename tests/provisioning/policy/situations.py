@@ -4,13 +4,14 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from provisioning.domain.enums import FormerState, OperationKind, PauseReason
+from provisioning.domain.health import Health
 from provisioning.domain.situation import Deletion, FormerEngineStatus, RegionStatus, Rollout, Situation
 from provisioning.domain.spec import Lifecycle
 
 NOW = datetime(2030, 1, 2, 3, 4, tzinfo=UTC)
 MAINTENANCE = RegionStatus("North", maintenance_since=NOW, maintenance_note="Until noon.")
 
-HEALTHY = Situation("1.2.1", is_available=True)
+HEALTHY = Situation("1.2.1", health=Health(serves=True))
 FORMER = Situation("8.7.0", former_engine=FormerEngineStatus(is_running=True, has_data=True))
 STOPPED = FormerEngineStatus(FormerState.STOPPED, is_running=False, has_data=True)
 
@@ -21,8 +22,8 @@ def healthy(**fields):
 
 SITUATIONS = {
     "healthy": HEALTHY,
-    "unhealthy": healthy(is_available=False),
-    "suspended": healthy(lifecycle=Lifecycle.SUSPENDED, is_available=False),
+    "unhealthy": healthy(health=Health()),
+    "suspended": healthy(lifecycle=Lifecycle.SUSPENDED, health=Health()),
     "protected": healthy(is_protected=True),
     "resizing": healthy(operation=OperationKind.RESIZE),
     "upgrading": healthy(rollout=Rollout("1.2.0"), operation=OperationKind.UPGRADE),
@@ -30,14 +31,14 @@ SITUATIONS = {
     "restoring": healthy(rollout=Rollout(), operation=OperationKind.RESTORE_BACKUP),
     "paused": healthy(pause_reason=PauseReason.STALE_DATABASE),
     "maintenance": healthy(region=MAINTENANCE),
-    "undo window": healthy(lifecycle=Lifecycle.DELETED, deletion=Deletion.UNDOABLE, is_available=False),
-    "deleting": healthy(lifecycle=Lifecycle.DELETED, deletion=Deletion.FINAL, is_available=False),
+    "undo window": healthy(lifecycle=Lifecycle.DELETED, deletion=Deletion.UNDOABLE, health=Health()),
+    "deleting": healthy(lifecycle=Lifecycle.DELETED, deletion=Deletion.FINAL, health=Health()),
     "temporary": healthy(is_temporary=True),
     "former": FORMER,
     "former stopped": replace(FORMER, lifecycle=Lifecycle.SUSPENDED, former_engine=STOPPED),
     "former deletion": replace(FORMER, lifecycle=Lifecycle.DELETED, deletion=Deletion.PAUSED),
     "moving": healthy(
-        is_available=False,
+        health=Health(),
         operation=OperationKind.START_NEW_ENGINE,
         former_engine=FormerEngineStatus(FormerState.STOPPING, is_running=True, has_data=True),
     ),

@@ -20,7 +20,7 @@ from provisioning.domain.spec import (
 )
 from provisioning.domain.start_backoff import CellStarts, StartBackoff
 from provisioning.planner import PrepareRelease, RepairDrift, RestoreData, StartEngine, StopEngine, TakeBackup, Wait
-from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, rolls_back, waiting_reason
+from provisioning.policy import Reconciliation, action_refusal, may_run_while_stalled, waiting_reason
 from tests.provisioning.policy.situations import NOW, SITUATIONS, code_of, healthy
 
 DESIRED = DesiredCluster(
@@ -35,9 +35,6 @@ DESIRED = DesiredCluster(
 )
 START, STOP, AWAIT = StartEngine((0,)), StopEngine((0,)), Wait(StepKind.AWAIT_HEALTHY)
 SOON, PAST = NOW + timedelta(seconds=8), NOW - timedelta(seconds=1)
-SITUATIONS = SITUATIONS | {
-    "upgrading after an outage": replace(SITUATIONS["upgrading"], region=RegionStatus("North", unreachable_since=NOW))
-}
 
 
 def known(situation, observed=None, attempts=None, desired=DESIRED):
@@ -72,8 +69,6 @@ def running(release):
             {"rollout_deadline": SOON},
             "upgrade_failed",
         ),
-        (AWAIT, "upgrading", {}, {"rollout_deadline": PAST}, "upgrade_failed"),
-        (AWAIT, "upgrading after an outage", {}, {"rollout_deadline": PAST}, None),
         (STOP, "healthy", running("1.2.0"), {}, None),
         (STOP, "healthy", running("1.3.0"), {}, "held_back"),
         (STOP, "healthy", running("1.3.0") | {"keeps_previous": True}, {}, None),
@@ -125,7 +120,7 @@ def test_a_stalled_cluster_is_only_maintained(action, situation, is_serving, exp
 )
 def test_a_failed_rollout_is_rolled_back_whichever_release_serves(situation, replicas, serving, expected):
     desired = replace(DESIRED, size=replace(DESIRED.size, nodes=replicas, replication_factor=replicas))
-    assert rolls_back(known(situation, running(serving), desired=desired)) is expected
+    assert known(situation, running(serving), desired=desired).is_rollout is expected
 
 
 @pytest.mark.parametrize("name", ["maintenance", "paused"])

@@ -3,6 +3,7 @@
 import pytest
 
 from provisioning.domain.enums import OperationKind
+from provisioning.domain.health import Health
 from provisioning.domain.situation import Rollout
 from provisioning.policy import Change, change_refusal
 from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, healthy
@@ -13,14 +14,22 @@ from tests.provisioning.policy.situations import MAINTENANCE, SITUATIONS, health
     [
         (SITUATIONS["suspended"], "Resume the cluster first."),
         (SITUATIONS["unhealthy"], "conditions say what it is waiting for"),
-        (healthy(is_available=False, region=MAINTENANCE), "when the region’s maintenance ends"),
+        (healthy(health=Health(), region=MAINTENANCE), "when the region’s maintenance ends"),
         (healthy(operation=OperationKind.BACK_UP), "A backup of this cluster is in progress."),
-        (SITUATIONS["resizing"], "Another operation (resize) is in progress."),
-        (SITUATIONS["upgrading"], "The upgrade from 1.2.0 to 1.2.1 is in progress."),
-        (SITUATIONS["upgrade failed"], "has failed. Retry or cancel it. If it cannot be cancelled, restore a backup."),
-        (healthy(rollout=Rollout()), "The restore of a backup has failed. Retry or cancel it."),
         (SITUATIONS["deleting"], "can no longer be undone"),
     ],
 )
 def test_a_refusal_says_what_to_do(situation, sentence):
     assert sentence in change_refusal(Change.BACK_UP, situation).message
+
+
+@pytest.mark.parametrize(
+    ("situation", "sentence"),
+    [
+        (SITUATIONS["upgrading"], "The upgrade from 1.2.0 to 1.2.1 is in progress."),
+        (SITUATIONS["upgrade failed"], "has failed. Retry or cancel it. If it cannot be cancelled, restore a backup."),
+        (healthy(rollout=Rollout()), "The restore of a backup has failed. Retry or cancel it."),
+    ],
+)
+def test_a_refusal_during_a_rollout_says_what_to_do(situation, sentence):
+    assert sentence in change_refusal(Change.SUSPEND, situation).message

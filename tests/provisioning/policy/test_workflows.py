@@ -6,6 +6,7 @@ import pytest
 
 from provisioning import policy
 from provisioning.domain.enums import PauseReason
+from provisioning.domain.health import Health
 from provisioning.domain.situation import Deletion, RegionStatus, Situation
 from provisioning.domain.spec import Lifecycle
 
@@ -28,5 +29,5 @@ def test_a_view_that_cannot_answer_is_not_asked(situation, has_endpoint, code, w
 
 def test_an_unhealthy_and_paused_cluster_in_maintenance_is_asked():
     region = RegionStatus(maintenance_since=datetime(2030, 1, 1, tzinfo=UTC))
-    situation = Situation("1.4.0", is_available=False, pause_reason=PauseReason.STALE_DATABASE, region=region)
+    situation = Situation("1.4.0", health=Health(), pause_reason=PauseReason.STALE_DATABASE, region=region)
     assert policy.view_refusal(situation, has_endpoint=True, since="1.4.0", lack="has no view") is None

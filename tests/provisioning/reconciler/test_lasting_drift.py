@@ -7,7 +7,7 @@ import pytest
 from common.errors import Permanent
 from provisioning import services
 from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RepairLimit
-from provisioning.errors import RepairLimitReached
+from provisioning.errors import RepairLimit
 from provisioning.models import Cluster
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS
 from provisioning.services.cluster.clusters import restart_cluster
@@ -34,7 +34,7 @@ def test_operations_go_on_once_repairs_have_changed_nothing(alice, region, clust
     failing = OPERATOR_ALERTS["failing"].select(Cluster.objects.filter(pk=cluster.pk))
 
     assert create_backup(alice, cluster)
-    reconcile_now(cluster, FAILURES_IN_A_ROW)
+    reconcile_now(cluster, MAX_REPAIRS + FAILURES_IN_A_ROW)
     assert failing.exists()
 
     limit = RepairLimit()

@@ -420,7 +420,7 @@ def test_an_upgrade_to_an_earlier_release_is_rejected(alice: Person, healthy: Cl
 
 def test_engine_changes_are_rejected_during_an_upgrade(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
     services.upgrade_cluster(actor=alice.actor, cluster_id=healthy.pk, release=LATER_RELEASE)
-    for change in (services.suspend_cluster, services.revoke_access, services.back_up_cluster):
+    for change in (services.suspend_cluster, services.back_up_cluster):
         assert expect_error(change, actor=alice.actor, cluster_id=healthy.pk).code == "change_under_way"
     resize = expect_error(services.resize_cluster, actor=alice.actor, cluster_id=healthy.pk, size="small")
     assert resize.code == "change_under_way"

@@ -247,7 +247,15 @@ class TestPreviewsDuringARollout:
         assert (DISCARDED_WORK in run.notes) is discards
         assert ("data is kept" in run.effects[0].preview.how_to_undo) is not discards
 
-    def test_an_operators_revocation_warns_of_discarded_work(self, rolling_out, discards):
+    def test_an_operators_revocation_leaves_the_rollout_alone(self, rolling_out, discards):
+        run = act("cluster_revoke_credentials", rolling_out)
+
+        assert DISCARDED_WORK not in run.notes
+        assert reloaded(rolling_out).is_rolling_out
+
+    def test_on_an_older_engine_that_revocation_warns_of_discarded_work(self, rolling_out, discards):
+        Cluster.objects.update(release="1.8.0")
+
         run = act("cluster_revoke_credentials", rolling_out, is_dry_run=True)
 
         assert (DISCARDED_WORK in run.notes) is discards

@@ -230,6 +230,7 @@ def test_retry_and_cancel_are_rejected_when_not_applicable(alice: Person, cluste
     created = Operation.objects.get(cluster=cluster)
     with pytest.raises(NotRetryable):
         services.retry_operation(actor=alice.actor, operation_id=created.pk)
+    services.suspend_cluster(actor=alice.actor, cluster_id=cluster.pk)
     services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
     with pytest.raises(NotCancellable):
         services.cancel_operation(actor=alice.actor, operation_id=created.pk)

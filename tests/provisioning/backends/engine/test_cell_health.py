@@ -9,6 +9,7 @@ from provisioning.backends.engine.cluster import choose_loss, find_damaged_cells
 from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.domain.availability import can_fail_over
 from provisioning.domain.data_loss import DataLoss
+from provisioning.domain.health import assess
 from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.spec import DesiredSize, ObservedCluster, ObservedNode, ReleaseState
 from provisioning.policy.cells import unrecorded_cell
@@ -53,7 +54,7 @@ def test_a_new_cell_has_data_once_it_serves_although_the_first_cell_is_down():
 @pytest.mark.parametrize(("node_ids", "is_available"), [((3,), True), ((3, 4, 5), False)])
 def test_a_node_that_cannot_reach_a_serving_cell_is_unhealthy(node_ids, is_available):
     observed = observe(ALL | dict.fromkeys(node_ids, replace(SERVING, unreachable_cells=(1,))))
-    assert (observed.available, planner.is_steady(DESIRED, observed)) == (is_available, False)
+    assert (observed.available, assess(DESIRED, observed).is_whole) == (is_available, False)
     assert observed.waits_for.startswith("Node 3: It cannot reach all other cells.")
 
 

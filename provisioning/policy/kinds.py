@@ -1,0 +1,313 @@
+"""The declaration of each kind of operation. docs/develop/how-to-add.md says how to add one."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+
+from provisioning.domain.enums import BackupReason, OperationKind, Phase, StepKind
+from provisioning.domain.health import RESIZE_WITHOUT_NODE
+from provisioning.policy.data_loss import able_to_continue
+from provisioning.policy.declaration import Declaration, Need, Rank, Undo
+from provisioning.policy.moves import movable, recoverable
+from provisioning.policy.rules import (
+    able_to_archive,
+    no_other_backup,
+    not_growing,
+    resumed,
+    running,
+    undoable,
+    unprotected,
+)
+from tenants.roles import Permission
+
+# Half a minute is typical for a start, but replaying a long log takes minutes.
+ROLLOUT_TIMEOUT = timedelta(minutes=15)
+_SHORT = timedelta(minutes=5)
+# An engine gives up a transfer after 15 minutes, and its message names the cause.
+_TRANSFER = timedelta(minutes=20)
+
+_STOP = {StepKind.STOP_ENGINE: _SHORT}
+_START = {
+    StepKind.PREPARE_RELEASE: ROLLOUT_TIMEOUT,
+    StepKind.START_ENGINE: ROLLOUT_TIMEOUT,
+    StepKind.AWAIT_HEALTHY: ROLLOUT_TIMEOUT,
+}
+# A stop first waits until the region has room and an image for the next start. Each node of a rolling restart gets the
+# full time.
+_RESTART = {StepKind.STOP_ENGINE: ROLLOUT_TIMEOUT, StepKind.ROLLING_RESTART: ROLLOUT_TIMEOUT, **_START}
+# A new node downloads its backup while it starts.
+_START_FROM_BACKUP = {StepKind.RESTORE_DATA: _TRANSFER, **_START, StepKind.AWAIT_HEALTHY: _TRANSFER + ROLLOUT_TIMEOUT}
+_CHANGE_REGION = {
+    StepKind.CHECK_TARGET: ROLLOUT_TIMEOUT,
+    StepKind.COPY_BACKUPS: timedelta(hours=12),
+    StepKind.SWITCH_REGION: _SHORT,
+}
+
+
+_UPGRADE = Declaration(
+    title="Upgrade",
+    needs=Need.FULL_HEALTH,
+    participle="upgraded",
+    rules=(not_growing, resumed("upgraded")),
+    steps={StepKind.TAKE_BACKUP: _TRANSFER, **_RESTART, StepKind.DISCARD_PREVIOUS: _SHORT},
+    undo=Undo.ROLL_BACK,
+    point_of_no_return=(StepKind.DISCARD_PREVIOUS,),
+    is_rollout=True,
+    backup_first=BackupReason.BEFORE_UPGRADE,
+    pause_notice="Restarting: this cluster is being upgraded.",
+)
+_OF_FORMER_ENGINE = Declaration(
+    permission=Permission.CLUSTERS_DELETE, needs_own_engine=False, succeeds_with_majority=True, is_reversible=False
+)
+
+KINDS: dict[OperationKind, Declaration] = {
+    OperationKind.CREATE: Declaration(
+        title="Create",
+        steps=_START_FROM_BACKUP,
+        succeeds_with_majority=True,
+        fails_when_late=True,
+        undo=OperationKind.DELETE,
+        how_to_undo="Delete the cluster.",
+        places_engine=True,
+        reads_backup=True,
+        phase=Phase.CREATING,
+        pause_notice="Starting: this cluster is being created.",
+    ),
+    OperationKind.UPDATE: Declaration(
+        title="Update",
+        rank=Rank.BESIDE,
+        despite_suspension=True,
+        needs_own_engine=False,
+        how_to_undo="Change the settings back.",
+    ),
+    OperationKind.SUSPEND: Declaration(
+        title="Suspend",
+        rank=Rank.CURE,
+        steps=_STOP,
+        fails_when_late=True,
+        undo=OperationKind.RESUME,
+        how_to_undo="Resume the cluster. Its data is kept.",
+    ),
+    OperationKind.RESUME: Declaration(
+        title="Resume",
+        ends_move=True,
+        steps=_RESTART,
+        succeeds_with_majority=True,
+        fails_when_late=True,
+        undo=OperationKind.SUSPEND,
+        how_to_undo="Suspend the cluster again.",
+        phase=Phase.RESUMING,
+        pause_notice="Starting: this cluster is being resumed.",
+    ),
+    OperationKind.DELETE: Declaration(
+        title="Delete",
+        permission=Permission.CLUSTERS_DELETE,
+        rules=(unprotected,),
+        rank=Rank.URGENT,
+        needs_own_engine=False,
+        steps={**_STOP, StepKind.UNDO_WINDOW: None, StepKind.REMOVE: ROLLOUT_TIMEOUT},
+        undo=OperationKind.UNDO_DELETION,
+        point_of_no_return=(StepKind.REMOVE, StepKind.FINISH_DELETION),
+        how_to_undo="Undo the deletion while its undo window is open.",
+    ),
+    OperationKind.UNDO_DELETION: Declaration(
+        title="Undo deletion",
+        permission=Permission.CLUSTERS_DELETE,
+        rules=(undoable,),
+        rank=Rank.URGENT,
+        despite_suspension=True,  # the cluster comes back suspended
+        needs_own_engine=False,
+        steps=_RESTART,
+        succeeds_with_majority=True,
+        fails_when_late=True,
+        how_to_undo="Delete the cluster again.",
+        phase=Phase.RESUMING,
+        pause_notice="Starting: this cluster’s deletion is being undone.",
+    ),
+    OperationKind.REVOKE_ACCESS: Declaration(
+        title="Revoke access",
+        rank=Rank.BESIDE,
+        ends_move=True,  # the engine in the new region has started with the earlier tokens
+        despite_suspension=True,
+        steps={StepKind.DELIVER_REVOCATION: _SHORT, **_RESTART},
+        is_reversible=False,
+        how_to_undo="Revoked tokens stay invalid.",
+        pause_notice="Restarting: this cluster’s tokens are being revoked.",
+    ),
+    OperationKind.RESTART: Declaration(
+        title="Restart",
+        needs=Need.NO_MISSING_NODE,
+        participle="restarted",
+        may_cure_node=True,
+        rules=(running, not_growing),
+        steps=_RESTART,
+        fails_when_late=True,
+        is_reversible=False,
+        how_to_undo="There is nothing to undo: data and settings stay as they are.",
+        pause_notice="Restarting: an operator has asked for that.",
+    ),
+    OperationKind.RESIZE: Declaration(
+        title="Resize",
+        needs=Need.NO_MISSING_NODE,
+        participle="resized",
+        way_out=RESIZE_WITHOUT_NODE,
+        may_cure_node=True,
+        rank=Rank.CURE,
+        despite_suspension=True,
+        steps={**_RESTART, StepKind.RETIRE_NODES: _SHORT},
+        undo=Undo.ROLL_BACK,
+        how_to_undo=(
+            "Resize the cluster to its previous size. Its data is kept. A resize that fails is rolled back "
+            "automatically."
+        ),
+        pause_notice="Restarting: this cluster is being resized.",
+    ),
+    OperationKind.UPGRADE: _UPGRADE,
+    OperationKind.DOWNGRADE: replace(
+        _UPGRADE,
+        title="Downgrade",
+        participle="downgraded",
+        rules=(not_growing, resumed("downgraded")),
+        point_of_no_return=(),
+        backup_first=BackupReason.BEFORE_DOWNGRADE,
+        pause_notice="Restarting: this cluster is being downgraded.",
+    ),
+    OperationKind.BACK_UP: Declaration(
+        title="Back up",
+        needs=Need.MAJORITY,
+        participle="backed up",
+        rules=(resumed("backed up"), no_other_backup),
+        rank=Rank.BESIDE,
+        steps={StepKind.TAKE_BACKUP: _TRANSFER},
+        fails_when_late=True,
+        undo=Undo.ABANDON,
+        how_to_undo="Cancel the backup, or delete it later. The engine and its data are not affected.",
+    ),
+    OperationKind.RESTORE_BACKUP: Declaration(
+        title="Restore backup",
+        permission=Permission.CLUSTERS_DELETE,
+        needs=Need.NO_MISSING_NODE,
+        participle="restored in place",
+        way_out="To get the data without that node, create a new cluster from the backup.",
+        rules=(not_growing,),
+        rank=Rank.CURE,
+        steps={StepKind.RESTORE_DATA: _TRANSFER, **_STOP, **_START, StepKind.DISCARD_PREVIOUS: _SHORT},
+        succeeds_with_majority=True,
+        undo=Undo.ROLL_BACK,
+        point_of_no_return=(StepKind.DISCARD_PREVIOUS,),
+        is_reversible=False,
+        how_to_undo=(
+            "The current data is kept until the engine is healthy on the backup’s data. Until then you can cancel the "
+            "restore, and the cluster rolls back automatically if it is not healthy in time. Once the restore "
+            "completes, everything since the backup is permanently lost."
+        ),
+        is_rollout=True,
+        reads_backup=True,
+        pause_notice="Restarting: this cluster’s data is being restored.",
+    ),
+    OperationKind.SET_ARCHIVE: Declaration(
+        title="Set point-in-time recovery",
+        needs=Need.NO_MISSING_NODE,
+        participle="restarted for this setting",
+        rules=(able_to_archive,),
+        steps=_RESTART,
+        fails_when_late=True,
+        how_to_undo="Turn point-in-time recovery off again. That restarts the engine once more.",
+        pause_notice="Restarting: this cluster’s point-in-time recovery is being changed.",
+    ),
+    OperationKind.MOVE: Declaration(
+        title="Move",
+        needs=Need.FULL_HEALTH,
+        participle="moved",
+        way_out="To leave the region without that node, take a backup, and create a new cluster from it.",
+        rules=(movable,),
+        despite_suspension=True,
+        steps={
+            **_CHANGE_REGION,
+            StepKind.TAKE_BACKUP: ROLLOUT_TIMEOUT,
+            StepKind.START_TARGET: ROLLOUT_TIMEOUT,
+            # Clients wait during these three steps, so they share one limit.
+            StepKind.FREEZE: _SHORT,
+            StepKind.FINAL_BACKUP: _SHORT,
+            StepKind.CATCH_UP: _SHORT,
+            StepKind.UNFREEZE: _SHORT,
+        },
+        succeeds_with_majority=True,
+        undo=Undo.ABANDON,
+        point_of_no_return=(StepKind.SWITCH_REGION,),
+        how_to_undo=(
+            "You can cancel the move until it switches regions, and the cluster stays where it is if a step fails. "
+            "After that, move it back."
+        ),
+        changes_region=True,
+        places_engine=True,
+        pause_notice="Restarting: this cluster is moving to another region.",
+    ),
+    OperationKind.RECOVER: Declaration(
+        title="Recover",
+        permission=Permission.CLUSTERS_DELETE,
+        rules=(recoverable,),
+        rank=Rank.URGENT,
+        despite_suspension=True,
+        steps={**_CHANGE_REGION, StepKind.FENCE: _SHORT, **_START_FROM_BACKUP},
+        succeeds_with_majority=True,
+        is_reversible=False,
+        how_to_undo=(
+            "The old engine never serves again. If its region comes back, its files are kept for an operator for 7 "
+            "days."
+        ),
+        changes_region=True,
+        places_engine=True,
+        pause_notice="Starting: this cluster is being recovered in another region.",
+    ),
+    OperationKind.CONTINUE: Declaration(
+        title="Continue without the lost data",
+        permission=Permission.CLUSTERS_DELETE,
+        rules=(able_to_continue,),
+        rank=Rank.CURE,
+        steps={StepKind.CONTINUE: ROLLOUT_TIMEOUT, **_START, StepKind.DISCARD_PREVIOUS: _SHORT},
+        succeeds_with_majority=True,
+        is_reversible=False,
+        how_to_undo="The lost disks’ data cannot be used afterwards. Backups can still be restored.",
+        pause_notice="Starting: this cluster is continuing without its lost data.",
+    ),
+    OperationKind.START_NEW_ENGINE: replace(
+        _OF_FORMER_ENGINE,
+        title="Start on the new engine",
+        steps={StepKind.STOP_FORMER: _SHORT, **_START},
+        how_to_undo=(
+            "Flowplane cannot start the former engine again. The new engine starts empty: running instances are not "
+            "migrated, and you must redeploy your processes. The old data and backups are kept until you delete them."
+        ),
+        places_engine=True,
+        pause_notice="Starting: this cluster is moving to the new engine.",
+    ),
+    OperationKind.STOP_FORMER: replace(
+        _OF_FORMER_ENGINE,
+        title="Stop the former engine",
+        steps={StepKind.STOP_FORMER: _SHORT},
+        how_to_undo=(
+            "Flowplane cannot start the former engine again. Its data and backups are kept until you delete them."
+        ),
+    ),
+    OperationKind.DELETE_FORMER: replace(
+        _OF_FORMER_ENGINE,
+        title="Delete old data",
+        steps={StepKind.DELETE_FORMER: ROLLOUT_TIMEOUT},
+        how_to_undo="The former engine’s data is permanently deleted. Its backups are kept until you delete them.",
+    ),
+}
+
+# For queries.
+ROLLOUT_KINDS = tuple(kind for kind, declared in KINDS.items() if declared.is_rollout)
+MOVE_KINDS = tuple(kind for kind, declared in KINDS.items() if declared.changes_region)
+SIDE_KINDS = tuple(kind for kind, declared in KINDS.items() if declared.rank is Rank.BESIDE)
+RELEASE_CHANGES = {kind: declared.backup_first for kind, declared in KINDS.items() if declared.backup_first}
+
+_UNDECLARED = Declaration()
+
+
+def declaration_of(kind: str | None) -> Declaration:
+    """Return a kind's declaration. No kind, or one of a later release, has the defaults."""
+    return KINDS.get(OperationKind(kind), _UNDECLARED) if kind else _UNDECLARED

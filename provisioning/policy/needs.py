@@ -1,0 +1,53 @@
+"""Whether a cluster has the health that a request needs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from provisioning.domain.health import NodeState, describe_missing
+from provisioning.domain.situation import Situation
+from provisioning.domain.spec import Lifecycle
+from provisioning.errors import NotAvailable
+from provisioning.policy.declaration import Declaration, Need, Rank
+from provisioning.policy.kinds import declaration_of
+
+_AWAIT_NODE = "Try again when every node is back; if that takes more than a few minutes, an operator must act."
+
+
+def health_refusal(
+    declared: Declaration, situation: Situation, *, cured_nodes: Collection[int] = ()
+) -> NotAvailable | None:
+    """Return why the cluster's health rules out a request, with the way out, or None.
+
+    Args:
+        cured_nodes: the nodes that the request may bring back, or no longer needs.
+    """
+    health = situation.health
+    is_running = situation.lifecycle is Lifecycle.RUNNING
+    # Of the requests that a suspended cluster takes, only these start its nodes.
+    if declared.needs is Need.NOTHING or not (is_running or declared.is_rollout or declared.changes_region):
+        return None
+    if is_running and not health.serves and declared.needs is not Need.NO_MISSING_NODE:
+        if situation.region.maintenance_since is not None:
+            advice = "Try again when the region’s maintenance ends."
+        else:
+            advice = "This cluster’s conditions say what it is waiting for."
+        return NotAvailable(f"Only a healthy cluster can be {declared.participle}. {advice}")
+    if declared.needs is Need.MAJORITY:
+        return None
+    if missing := set(_list_missing(situation)).difference(cured_nodes):
+        cause = f"{describe_missing(missing)} The cluster cannot be {declared.participle} without all its nodes."
+        return NotAvailable(f"{cause} {_AWAIT_NODE} {declared.way_out}".rstrip())
+    if declared.needs is Need.FULL_HEALTH and (health.is_short or health.list_nodes(NodeState.SHORT)):
+        return NotAvailable(
+            f"The cluster cannot be {declared.participle} while it is short of memory or disk. First free some, or "
+            "resize the cluster to a larger size."
+        )
+    return None
+
+
+def _list_missing(situation: Situation) -> list[int]:
+    """Return the missing nodes, except one that the open change may just be restarting."""
+    health = situation.health
+    is_changing = situation.operation is not None and declaration_of(situation.operation).rank is not Rank.BESIDE
+    return [node_id for node_id in health.missing_nodes if not is_changing or node_id in health.down_nodes]

@@ -1,0 +1,176 @@
+"""Record an operation's progress after a reconciliation, and roll back a change that has failed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
+from uuid import UUID
+
+from django.db.models import F
+from django.db.models.functions import Now
+
+from provisioning import planner
+from provisioning import selectors as read
+from provisioning.domain.enums import (
+    OPEN_STATES,
+    PASSED_STEPS,
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+)
+from provisioning.domain.spec import Lifecycle
+from provisioning.errors import (
+    DeadlineMissed,
+)
+from provisioning.models import Cluster, Operation, OperationStep
+from provisioning.policy.kinds import SIDE_KINDS
+from provisioning.services import drills
+from provisioning.services.notifications.webhook_events import announce_operation
+from provisioning.services.operations import open_operation
+from provisioning.services.outcomes import ReconcileResult
+from provisioning.services.rollouts import rolled_back_fields
+from provisioning.services.validating import resizes
+from tenants import audit
+from tenants.actor import SYSTEM
+
+
+def write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: ReconcileResult) -> Operation | None:
+    """Derive the step states from the planner's next action. States are not accumulated, so repeating this is safe."""
+    operation = Operation.objects.select_for_update().get(pk=operation_id)
+    if operation.state not in OPEN_STATES or operation.spec_generation != inputs.row.spec_generation:
+        return None
+    if result.is_settled:
+        result = ReconcileResult(result.observed, None)
+    elif result.late_message:
+        result = replace(result, error_code=DeadlineMissed.code, error_message=result.late_message)
+    steps = _steps_of(operation, result)
+    is_side_done = operation.kind in SIDE_KINDS and result.is_complete
+    current = len(steps) if is_side_done else _current_position(steps, inputs, result)
+    for index, step in enumerate(steps):
+        before = _progress_of(step)
+        _update_step(step, index - current, result, inputs.now)
+        # Few steps change at a time, and `bulk_update` of all would cost as much as the rest of a reconciliation.
+        if (progress := _progress_of(step)) != before:
+            OperationStep.objects.filter(pk=step.pk).update(**progress)
+    operation.started_at = operation.started_at or inputs.now
+    operation.error_code, operation.error_message = result.error_code, result.error_message
+    operation.state = OperationState.RUNNING
+    operation.deadline_at, operation.timed_steps = result.deadline.at, list(result.deadline.timed_steps)
+    if result.has_failed:
+        operation.state, operation.finished_at = OperationState.FAILED, inputs.now
+    elif is_side_done or (current == len(steps) and result.is_complete and not inputs.awaits_upgrade_backup):
+        operation.state, operation.finished_at = OperationState.SUCCEEDED, inputs.now
+    operation.save()
+    announce_operation(inputs.row, operation)
+    if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
+        _roll_back(operation, operation.kind, rolled_back_fields(operation))
+    if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):
+        _roll_back_size(operation, inputs.row)
+    if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
+        drills.record_failure(inputs.row, result.error_message, fault=result.restore_fault)
+    return operation
+
+
+def _progress_of(step: OperationStep) -> dict[str, Any]:
+    return {name: getattr(step, name) for name in ("state", "waits_for", "started_at", "finished_at", "attempts")}
+
+
+def _takes_size_back(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether a rollback includes the size. A cluster that is suspended again tries it when it resumes."""
+    return inputs.resize is not None and "lifecycle" not in operation.changes and not is_resize_final(inputs, result)
+
+
+def _roll_back_size(operation: Operation, row: Cluster) -> None:
+    _roll_back(operation, OperationKind.RESIZE, resizes.previous_size_fields(row))
+    if row.is_gaining_replicas and operation.state not in OPEN_STATES:
+        # The engine may refuse to go back, and only an open operation has a deadline and a fallback.
+        steps = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY, StepKind.RETIRE_NODES)
+        changes = {"plan_type": [row.size_id, row.previous_size_id]}
+        open_operation(SYSTEM, Cluster.objects.get(pk=row.pk), OperationKind.RESIZE, steps, changes)
+
+
+def _roll_back(operation: Operation, kind: str, previous: dict[str, Any]) -> None:
+    """Revert the desired state to before a change of this kind, and make the cluster due immediately."""
+    fields = previous | {"start_attempts": 0, "start_after": None, "failures": 0, "failing_since": None}
+    still_open = Operation.objects.filter(cluster=operation.cluster_id, state__in=OPEN_STATES)
+    still_open.update(spec_generation=F("spec_generation") + 1)
+    Cluster.objects.filter(pk=operation.cluster_id).update(
+        spec_generation=F("spec_generation") + 1, due_at=Now(), **fields
+    )
+    audit.record(SYSTEM, action=f"cluster.{kind}_withdrawn", target=operation.cluster)
+
+
+def _steps_of(operation: Operation, result: ReconcileResult) -> list[OperationStep]:
+    """Return the operation's steps, prepending one if the release unexpectedly has to be prepared again."""
+    steps = list(operation.steps.order_by("position"))
+    kind = StepKind.PREPARE_RELEASE
+    if result.action is None or result.action.step is not kind or any(step.kind == kind for step in steps):
+        return steps
+    first = OperationStep.objects.create(
+        organization_id=operation.organization_id, operation=operation, position=0, kind=kind.value
+    )
+    return [first, *steps]
+
+
+def _current_position(steps: Sequence[OperationStep], inputs: read.ReconcileInput, result: ReconcileResult) -> int:
+    """Return the index of the current step, or `len(steps)` when all are done."""
+    if result.observed is None and result.action is None:
+        return next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), 0)
+    kind = result.step or (result.action.step if result.action else None)
+    if kind is None and inputs.desired.lifecycle is not Lifecycle(inputs.row.lifecycle):
+        kind = StepKind.UNDO_WINDOW
+    if kind is StepKind.AWAIT_HEALTHY and inputs.desired.loss_accepted_at is not None:
+        # The nodes are still starting, and have not been told to continue.
+        kind = StepKind.CONTINUE
+    if kind is StepKind.FINISH_DELETION:
+        kind = None
+    first_open = next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), len(steps))
+    # An action without a step of its own, such as a repair, leaves the operation where it is.
+    position = next((index for index, step in enumerate(steps) if step.kind == kind), first_open)
+    if kind is None:
+        position = first_open + 1 if inputs.awaits_upgrade_backup else len(steps)
+    # The start step is complete when the call returns. Waiting for the engine is the next step.
+    is_start_step = kind is StepKind.START_ENGINE and any(step.kind == kind for step in steps)
+    return position + 1 if result.executed and is_start_step else position
+
+
+def _update_step(step: OperationStep, ahead: int, result: ReconcileResult, now: datetime) -> None:
+    """Update one step. `ahead` is its offset from the current step."""
+    acted = result.executed and result.action is not None and step.kind == result.action.step
+    step.attempts += 1 if acted else 0
+    if ahead < 0:
+        if step.state not in PASSED_STEPS or acted:
+            # The clock process may have delivered a revocation before a worker came to look.
+            has_happened = acted or step.kind == StepKind.DELIVER_REVOCATION
+            step.started_at = step.started_at or (now if has_happened else None)
+            step.state = StepState.DONE if step.started_at else StepState.SKIPPED
+            step.finished_at, step.waits_for = now, ""
+        return
+    if ahead > 0:
+        step.state, step.started_at, step.finished_at, step.waits_for = StepState.PENDING, None, None, ""
+        return
+    has_failed = result.has_failed
+    step.state = StepState.FAILED if has_failed else StepState.RUNNING
+    step.started_at = step.started_at or now
+    step.finished_at = now if has_failed else None
+    step.waits_for = result.error_message or result.waits_for
+
+
+def is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether the cluster runs with its size. An engine that responds with more memory may not fit into less."""
+    desired, observed = inputs.desired, result.observed
+    if desired.lifecycle is not Lifecycle.RUNNING or observed is None:
+        return result.finishes_deletion
+    if inputs.row.is_gaining_replicas and observed.data_loss and 0 in observed.data_loss.empty_nodes:
+        # The single node has no data to go back to, and an unfinished conversion would block a restore.
+        return not result.reverts_size
+    if inputs.row.is_converting:
+        # A single node responds only once it has its data back. Replicas that are short of room have joined too.
+        first = observed.node(0)
+        serves = (first.healthy or observed.available) if inputs.row.is_gaining_replicas else first.responds
+        return serves and first.digest == desired.digest and not result.reverts_size
+    has_grown = inputs.resize is not None and inputs.resize.added_memory_mib > 0
+    return result.is_complete or (has_grown and planner.is_applied(desired, observed) and not observed.lacks_disk)
