@@ -1,0 +1,1 @@
+"""Operations under faults that may never end: the real services, database and reconciler, in simulated time."""

@@ -1,0 +1,95 @@
+"""Generates one history of requests, cancellations and faults from a seed."""
+
+import random
+
+from provisioning.domain.former import FormerEngine
+from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
+from tests.provisioning.rows import put_on_former_engine
+from tests.provisioning.simulation import faults, requests
+from tests.provisioning.simulation.judge import Judge
+
+_USUAL_REQUESTS = (
+    *("create", "update", "suspend", "resume", "revoke_access", "restart", "back_up", "set_archive", "delete"),
+    *("resize", "shrink", "reshape", "upgrade", "upgrade", "downgrade", "restore_backup", "restore_backup", "move"),
+)
+_FORMER_REQUESTS = ("start_new_engine", "stop_former", "delete_former")
+# Most of these pauses end in the middle of an operation.
+_PAUSES = (0, 0.1, 0.5, 1, 2, 3, 4, 6, 9, 45, 100)
+
+
+def start_cluster(world, shape, release=CURRENT_RELEASE):
+    """Create a healthy cluster with one backup, and return its judge."""
+    judge = Judge(world)
+    assert world.finish(requests.create(world, shape, release)).state == "succeeded"
+    judge.send_at_rest("back_up")
+    return judge
+
+
+def give_former_engine(world):
+    """Turn the cluster into one that a release before Flowplane's own engine has left."""
+    del world.region.engines[world.cluster_id]
+    world.acknowledged.clear()
+    world.region.former_engines[world.cluster_id] = FormerEngine(is_running=True, locations=("its folder",))
+    world.row.backups.all().delete()
+    put_on_former_engine(world.row)
+    world.run(400)
+
+
+def run_history(world, seed):
+    """Run and judge the history of a seed."""
+    dice = random.Random(seed)
+    shape = dice.choice(("one", "one", "three", "three", "three", "three", "five", "cells", "cells", "cores"))
+    release = dice.choice((CURRENT_RELEASE,) * 5 + requests.RELEASES)
+    if release == OLDER_RELEASE and shape in ("cells", "cores"):
+        release = CURRENT_RELEASE
+    world.note(f"seed {seed}: {shape} on {release}")
+    judge = start_cluster(world, shape, release)
+    if dice.random() < 0.04:
+        give_former_engine(world)
+    if dice.random() < 0.6:
+        _cause_fault(world, dice)
+        judge.come_to_rest()
+    for _ in range(3):
+        if dice.random() < 0.5:
+            _disturb_request(judge, dice)
+        elif judge.send_at_rest(_choose_request(world, dice)) is None:
+            judge.follow_advice(judge.refusal)
+        judge.come_to_rest()
+        if world.row.deleted_at:
+            return
+    judge.follow_advice(" ".join(condition.message for condition in world.shown.conditions))
+    faults.mend_nodes(world)
+    judge.come_to_rest()
+
+
+def _disturb_request(judge, dice):
+    world = judge.world
+    judge.send(_choose_request(world, dice))
+    for _ in range(dice.randint(1, 3)):
+        world.run(dice.choice(_PAUSES))
+        event = dice.choice(
+            ("fault", "fault", "fault", "cancel", "request", "request", "back_up", "revoke_access", "retry")
+        )
+        if event == "fault":
+            _cause_fault(world, dice)
+        else:
+            judge.send(_choose_request(world, dice) if event == "request" else event)
+
+
+def _cause_fault(world, dice):
+    kinds = faults.NODE_FAULTS if dice.random() < 0.6 else ("memory", *faults.OTHER_FAULTS)
+    faults.cause(world, dice.choice(kinds), dice.randrange(world.row.size.nodes))
+
+
+def _choose_request(world, dice):
+    """Prefer what a person would ask for in the cluster's state."""
+    row = world.row
+    likely = {
+        ("restore", "restore", "force"): row.lifecycle == "deleted",
+        _FORMER_REQUESTS: world.cluster_id in world.region.former_engines,
+        ("recover",): world.region.is_unreachable,
+        ("continue", "restore_backup"): row.data_loss,
+        ("resume",): row.lifecycle == "suspended",
+    }
+    names = next((names for names, applies in likely.items() if applies), _USUAL_REQUESTS)
+    return dice.choice(names if dice.random() < 0.7 else _USUAL_REQUESTS)

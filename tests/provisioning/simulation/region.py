@@ -1,0 +1,254 @@
+"""A backend for simulated engines. It sums up their nodes' reports with the same code as the real backends."""
+
+import json
+import re
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from urllib.parse import parse_qs, urlsplit
+
+from provisioning.backends.engine import cluster as summary
+from provisioning.backends.engine.client import NodeResponse
+from provisioning.backends.engine.node import NodeStatus, Transfer
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import (
+    Endpoint,
+    NodeExit,
+    ObservedCluster,
+    ObservedNode,
+    ObservedUsage,
+    ReleaseState,
+    TaskState,
+)
+from provisioning.errors import RegionUnreachable
+from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key
+from tests.provisioning.fake_region import FakeRegion
+from tests.provisioning.simulation.engines import TRANSFER_SECONDS, Engine, Node, NodeFault
+
+_STORE_FAILURE = "The engine cannot reach the backup store. Try again when an operator has checked it."
+_EXIT = "The engine exited with status 1."
+
+
+@dataclass
+class SimulatedRegion(FakeRegion):
+    """It keeps the fake region's store, fencing and former engines. Regions share `backups`, which has their work."""
+
+    clock: object = None
+    engines: dict = field(default_factory=dict)
+    backups: dict = field(default_factory=dict)
+    is_unreachable: bool = False
+    is_store_down: bool = False
+    can_grow_disks: bool = True
+    observations: int = 0
+
+    def advance(self):
+        for engine in self.engines.values():
+            if engine.awaits_backup and (data := engine.nodes[0].settings.data).source in self.backups:
+                engine.awaits_backup = False
+                engine.work[data.timeline] = set(self.backups[data.source])
+            engine.advance()
+
+    def break_node(self, cluster_id, node_id, fault):
+        """Give a node a fault, or with None let it crash once."""
+        node = self.engines[cluster_id].nodes[node_id]
+        if fault in (None, NodeFault.CRASH_LOOP) and node.is_running:
+            node.exit(has_crashed=True)
+        if fault is not NodeFault.HUNG or node.is_running:
+            node.fault = fault
+
+    def observe(self, desired):
+        if self.is_unreachable:
+            raise RegionUnreachable("The region is not responding.")
+        self.observations += 1
+        self.advance()
+        engine = self.engines.get(desired.cluster_id)
+        if engine is None:
+            return ObservedCluster(release=ReleaseState.READY)
+        reports = {node_id: engine.report_of(node_id) for node_id, node in engine.nodes.items() if node.is_running}
+        responding = [node for node in engine.nodes.values() if node.responds]
+        download = summary.least_advanced(self._download_of(node, desired) for node in responding)
+        number = desired.backup.number if desired.backup else None
+        uploads = [self._progress(node.uploads, number) for node in responding]
+        backup, backup_detail = summary.most_advanced((it.state, it.message) for it in uploads)
+        exits = tuple(
+            NodeExit(it, f"{it}/{node.starts}", _EXIT) for it, node in engine.nodes.items() if node.has_crashed
+        )
+        observed = ObservedCluster(
+            exists=True,
+            release=ReleaseState.READY,
+            nodes=tuple(self._observe(engine, it, reports.get(it), desired) for it in sorted(engine.nodes)),
+            data=download.state,
+            data_detail=download.message,
+            backup=backup,
+            backup_detail=backup_detail,
+            keeps_previous=any(
+                node.previous for node in engine.nodes.values() if node.responds or desired.size.nodes == 1
+            ),
+            waits_for=summary.choose_message(desired.size, ((it, reports[it].status.message) for it in reports)),
+            endpoint=Endpoint(f"{desired.host_name}:26500"),
+            age_seconds=0.1,
+            restarts=max((node.starts for node in engine.nodes.values()), default=0),
+            last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
+            exits=exits,
+        )
+        is_replicated = desired.size.replication_factor > 1
+        for_clients = {
+            node_id: report
+            for node_id, report in reports.items()
+            if report.status is NodeStatus.SERVING or (is_replicated and report.status.is_shortage)
+        }
+        observed = summary.with_health(summary.with_reports(observed, desired, reports), desired, for_clients)
+        return summary.with_loss(observed, desired, summary.choose_loss(desired, reports))
+
+    def _observe(self, engine, node_id, report, desired):
+        node = engine.nodes[node_id]
+        observed = ObservedNode(
+            node_id,
+            digest=node.settings.digest,
+            release=node.release,
+            is_single=node.settings.size.nodes == 1,
+            cells=node.settings.size.cells,
+            has_desired_data=node.timeline == desired.data.timeline,
+            lacks_disk=node.disk_mib < desired.size.disk_mib,
+        )
+        if report is None:
+            return observed
+        return replace(
+            report.add_to(observed),
+            running=True,
+            run="" if node.fault is NodeFault.CANNOT_START else f"{node_id}/{node.starts}",
+            stopping=node.stopped_at is not None,
+            stopping_seconds=0.0 if node.stopped_at is None else self.clock.seconds - node.stopped_at,
+            responds=node.responds,
+            healthy=report.status is NodeStatus.SERVING,
+            lacks_memory=report.status.lacks_memory,
+            has_caught_up=report.has_caught_up,
+        )
+
+    def _download_of(self, node, desired):
+        timeline = desired.data.timeline
+        # A node has the data from before a restore until that restore is final.
+        return Transfer() if timeline <= node.timeline else self._progress(node.downloads, timeline)
+
+    def _progress(self, transfers, key):
+        if key not in transfers:
+            return Transfer(TaskState.ABSENT)
+        if transfers[key] is None:
+            return Transfer(TaskState.FAILED, _STORE_FAILURE)
+        return Transfer(TaskState.DONE if transfers[key] <= self.clock.seconds else TaskState.RUNNING)
+
+    def _end_of_transfer(self):
+        return None if self.is_store_down else self.clock.seconds + TRANSFER_SECONDS
+
+    def _engine_of(self, desired, fencing_token):
+        self._fence(desired.cluster_id, fencing_token)
+        return self.engines.setdefault(desired.cluster_id, Engine(self.clock))
+
+    def start(self, desired, nodes, *, fencing_token):
+        engine = self._engine_of(desired, fencing_token)
+        if desired.placement.prefetch and not engine.nodes:
+            engine.awaits_backup = True
+            engine.frozen_for = desired.data.timeline
+        elif desired.placement.starts_frozen:
+            engine.frozen_for = desired.placement.frozen_for
+        engine.work.setdefault(desired.data.timeline, set(self.backups.get(desired.data.source, ())))
+        for node_id in nodes:
+            node = engine.nodes.setdefault(node_id, Node(desired, desired.size.disk_mib))
+            if not node.is_running:
+                self._start_node(engine, node, desired)
+
+    def _start_node(self, engine, node, desired):
+        before, after = (node.release, node.timeline), (desired.release.version, desired.data.timeline)
+        is_single = desired.size.nodes == 1
+        if node.previous == after:
+            node.previous = None
+        elif after[1] > before[1] or (is_single and after[0] > before[0]):
+            node.previous = before
+        if self.can_grow_disks:
+            node.disk_mib = max(node.disk_mib, desired.size.disk_mib)
+        node.settings = desired
+        node.starts += 1
+        node.started_at = self.clock.seconds
+        has_left_replicas = is_single and any(replicas > 1 for _, _, replicas in engine.logs)
+        node.has_crashed = (
+            node.fault is NodeFault.CRASH_LOOP or node.release == self.crashing_release or has_left_replicas
+        )
+        node.is_running = not node.has_crashed
+
+    def stop(self, desired, nodes, *, fencing_token):
+        engine = self._engine_of(desired, fencing_token)
+        for node in (engine.nodes[node_id] for node_id in nodes):
+            if node.is_running and node.stopped_at is None:
+                node.stopped_at = self.clock.seconds
+
+    def retire(self, desired, nodes, *, fencing_token):
+        self.stop(desired, nodes, fencing_token=fencing_token)
+        engine = self.engines[desired.cluster_id]
+        engine.nodes = {it: node for it, node in engine.nodes.items() if it not in nodes or node.is_running}
+
+    def back_up(self, desired, *, fencing_token):
+        engine = self._engine_of(desired, fencing_token)
+        node = engine.nodes[summary.choose_backup_node(desired.size, {it: engine.report_of(it) for it in engine.nodes})]
+        if node.uploads.setdefault(desired.backup.number, self._end_of_transfer()) is None:
+            return
+        self.backups[desired.backup] = frozenset(engine.work[node.timeline])
+        now = datetime.now(UTC)
+        self.store.write(segment_key(desired.cluster_id, chain_of(now), 0), b"log")
+        self.store.write(f"{desired.cluster_id}/1/{desired.backup.number}/manifest.json", manifest_of(now, since=now))
+
+    def restore(self, desired, *, fencing_token):
+        for node in self._engine_of(desired, fencing_token).nodes.values():
+            if node.responds and node.downloads.get(desired.data.timeline) is None:
+                node.downloads[desired.data.timeline] = self._end_of_transfer()
+
+    def set_freeze(self, desired, node_id, number, *, fencing_token):
+        self._engine_of(desired, fencing_token).frozen_for = desired.placement.frozen_for
+
+    def continue_after_loss(self, desired, node_id, *, fencing_token):
+        engine = self._engine_of(desired, fencing_token)
+        engine.losses.pop(desired.data.timeline)
+        engine.nodes[node_id].exit(has_crashed=False)
+
+    def discard_previous(self, desired, *, fencing_token):
+        for node in self._engine_of(desired, fencing_token).nodes.values():
+            if node.responds:
+                node.previous = None
+
+    def delete(self, cluster_id, *, fencing_token):
+        super().delete(cluster_id, fencing_token=fencing_token)
+        engine = self.engines.pop(cluster_id, Engine(self.clock))
+        lost = {
+            it: node for it, node in engine.nodes.items() if node.is_running and node.fault is NodeFault.LOST_MACHINE
+        }
+        if lost:
+            self.engines[cluster_id] = replace(engine, nodes=lost)
+        return not lost
+
+    def read_usage(self, cluster_id, node_id, cell=1):
+        node = self.engines[cluster_id].serving_nodes.get(node_id)
+        return ObservedUsage(node.timeline, {}, {}) if node else None
+
+    def reach_node(self, cluster_id, node_id, cell=1):
+        engine = self.engines.get(cluster_id)
+        return _ManagementPort(engine.nodes.get(node_id) if engine and not self.is_unreachable else None)
+
+
+@dataclass
+class _ManagementPort:
+    """The routes with which Flowplane delivers revocations and collects changes."""
+
+    node: Node | None
+
+    def request(self, method, path, *, timeouts):
+        node = self.node
+        if node is None or not node.responds:
+            return None
+        is_live = supports(node.release, Feature.LIVE_REVOCATION)
+        query = parse_qs(urlsplit(path).query)
+        if path.startswith("revocations"):
+            node.revoked_through = int(query["through"][0])
+            if is_live and (version := re.search(r"version-(\d+)", query["items"][0])):
+                node.revoked_below_version = int(version[1])
+        body = {"items": [], "revoked_through": node.revoked_through}
+        if is_live:
+            body["revoked_below_version"] = node.revoked_below_version
+        return NodeResponse(200, json.dumps(body).encode())
