@@ -95,8 +95,9 @@ def test_a_paused_node_refuses_the_request_that_has_waited_for_it(cluster, issue
     assert read_first_verdict(cluster.nodes[2], old) == 200
     with closing(http.client.HTTPConnection("127.0.0.1", cluster.nodes[2].port, timeout=60)) as connection:
         with cluster.paused(2):
-            revoke(cluster.nodes[0], cluster.nodes[1], subject=subject)
+            # Until the others count it as dead, they would leave the revocation in its socket.
             cluster.wait_until_healthy()
+            revoke(cluster.nodes[0], cluster.nodes[1], subject=subject)
             time.sleep(LEASE_SECONDS)
             connection.request("GET", "/v2/topology", headers=old)
 
