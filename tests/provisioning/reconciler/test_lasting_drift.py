@@ -7,7 +7,7 @@ import pytest
 from common.errors import Permanent
 from provisioning import services
 from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RepairLimit
-from provisioning.errors import RepairLimit
+from provisioning.errors import RepairLimitReached
 from provisioning.models import Cluster
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS
 from provisioning.services.cluster.clusters import restart_cluster
