@@ -126,7 +126,7 @@ class ClusterNode(Node):
     @property
     def has_current_state(self) -> bool:
         """See `Node`."""
-        return all(replica.is_current for replica in self.replicas.values()) and self._is_settled
+        return all(replica.is_current for replica in self._list_needed()) and self._is_settled
 
     @property
     def is_cut_off(self) -> bool:
@@ -257,7 +257,7 @@ class ClusterNode(Node):
 
     async def confirm_ends(self) -> None:
         """See `Node`."""
-        await self._link.confirm_ends([replica.log for replica in self.replicas.values()])
+        await self._link.confirm_ends([replica.log for replica in self._list_needed()])
 
     async def find_ends(self) -> dict[int, int]:
         """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.
@@ -483,6 +483,7 @@ class ClusterNode(Node):
     def _direct_replicas(self) -> None:
         leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
         self._leadership = leadership
+        self._postpone_partitions()
         self.ready_jobs.served_at_leaders = {
             partition: node.served_jobs for partition, node in leadership.leaders.items()
         }
@@ -493,6 +494,19 @@ class ClusterNode(Node):
 
     # The logs ---------------------------------------------------------------------------------------------------------
 
+    def _list_needed(self) -> list[ClusterReplica]:
+        return [replica for replica in self.replicas.values() if replica.id not in self.postponed_partitions]
+
+    def _postpone_partitions(self) -> None:
+        """A new log needs all log servers. Its partition stays postponed until it works, so the node stays ready."""
+        first = self.replicas[self.first_replica.id]
+        lacks_server = first.is_current and bool(first.log.missing_servers)
+        for replica in self.replicas.values():
+            if replica.id <= self.growth.recorded or (replica.is_current and replica.id in self._leadership.leaders):
+                self.postponed_partitions.discard(replica.id)
+            elif lacks_server and replica.watch.has_answered and replica.log.end is None:
+                self.postponed_partitions.add(replica.id)
+
     async def _check_logs(self) -> None:
         await self._link.has_joined.wait()
         await create_first_logs(self._folder, self.replicas.values(), self._peers)
@@ -502,8 +516,8 @@ class ClusterNode(Node):
             asked_at = read_wall_ms()
             await self._checks.check_all(is_settled=self._is_settled)
             if self._server is not None:
-                await self._server.check([replica.log for replica in self.replicas.values()])
-            if self.is_ready and all(replica.watch.has_read_all for replica in self.replicas.values()):
+                await self._server.check([replica.log for replica in self._list_needed()])
+            if self.is_ready and all(replica.watch.has_read_all for replica in self._list_needed()):
                 self._data.note_complete(asked_at)
             await self.idling.pause(CHECK_SECONDS if self.is_ready else TICK_SECONDS, _IDLE_CHECK_TICKS)
 

@@ -91,7 +91,8 @@ class Router:
             reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)
         for partition in range(FIRST_PARTITION + 1, self._node.layout.partitions + 1):
-            await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
+            if partition not in self._node.postponed_partitions:
+                await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
         return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
 
     async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
@@ -122,7 +123,10 @@ class Router:
     def _choose_by_key(self, field: str, request: Any) -> int:
         partition = partition_of_key(getattr(request, field))
         # Any partition can say that it does not know a key.
-        if FIRST_PARTITION <= partition <= self._node.layout.partitions:
+        if (
+            FIRST_PARTITION <= partition <= self._node.layout.partitions
+            and partition not in self._node.postponed_partitions
+        ):
             return partition
         own = self._node.first_replica
         # A cell that is being added has neither the decisions nor the cluster variables that an evaluation reads.

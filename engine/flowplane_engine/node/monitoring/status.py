@@ -86,6 +86,7 @@ class NodeStatus:
                 "log_bytes": replica.log.size,
             }
             for replica in node.replicas.values()
+            if replica.id not in node.postponed_partitions
         ]
         rebuild = node.describe_rebuild()
         is_copying = rebuild.is_rebuilding and node.state == "starting"
@@ -103,6 +104,7 @@ class NodeStatus:
             "unreachable_cells": node.cells.list_unreachable(),
             "partitions": partitions,
             "healthy_partitions": sum(partition["leader"] is not None for partition in partitions),
+            "postponed_partitions": sorted(node.postponed_partitions),
             "open_partitions": node.growth.count_open(),
             **{name: sum(partition[name] or 0 for partition in partitions) for name in _SUMMED},
             "disk_free_bytes": node.capacity.disk.free_bytes,

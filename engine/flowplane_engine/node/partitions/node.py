@@ -51,6 +51,8 @@ class Node(ABC):
 
     Attributes:
         first_replica: the cell's lowest partition. Like every partition, it has the definitions and controls.
+        postponed_partitions: those that are not added yet, and whose logs wait for a missing log server. They have no
+            data and no leader, and the node serves without them.
         idling: only the nodes of a cluster idle, because a single node has few regular checks.
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
@@ -75,6 +77,7 @@ class Node(ABC):
         self.capacity = capacity
         self.idling = idling or Idling()
         self.first_replica = replicas[self.layout.partition_ids[0]]
+        self.postponed_partitions: set[int] = set()
         self.cells = OtherCells(self.layout)
         self.growth = PartitionGrowth(replicas, folder, self.cells)
         self.relay: Relay | None = None
@@ -202,7 +205,8 @@ class Node(ABC):
         """Return the partitions of `list_cells`. Only a node that has read its logs can leave a cell out."""
         if not self.is_ready:
             return list(self.layout.all_partition_ids)
-        return [partition for cell in self.list_cells() for partition in self.layout.list_partitions(cell)]
+        partitions = (partition for cell in self.list_cells() for partition in self.layout.list_partitions(cell))
+        return [partition for partition in partitions if partition not in self.postponed_partitions]
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """Have a partition's leader on another node answer a call.

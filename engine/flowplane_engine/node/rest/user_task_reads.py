@@ -50,7 +50,7 @@ async def _search(request: RestRequest) -> HttpResponse | dict[str, Any]:
     with suppress(Refused, TimeoutError):
         async with asyncio.timeout(_VIEW_SECONDS):
             return await request.ask_view()
-    partitions = request.topology.layout.all_partition_ids
+    partitions = sorted(set(request.topology.layout.all_partition_ids) - request.topology.postponed_partitions)
     calls = [request.call("SearchUserTasks", PartitionSearch(partition, search)) for partition in partitions]
     return describe_page(await asyncio.gather(*calls), search)
 

@@ -184,3 +184,25 @@ def test_both_remaining_nodes_back_up_in_the_middle_of_a_change(tmp_path, prefix
     for number in (1, 2):
         with NodeProcess(tmp_path / f"copy-{number}", *prefix.restoring(number)) as copy:
             assert copy.waiting_instances() == {created}
+
+
+def test_two_nodes_serve_and_back_up_while_new_partitions_wait_for_the_third(tmp_path, prefix):
+    with Cluster(tmp_path, *prefix.options, *WITH_VIEW, partitions=1) as cluster:
+        finished = finish_one(cluster)
+        cluster.stop_all()
+        cluster.raise_partitions(2)
+
+        cluster.launch(1)
+        cluster.launch(2)
+
+        cluster.wait_until(lambda: all(node.status()["state"] == "serving" for node in cluster.running.values()))
+        created = {cluster.create() for _ in range(4)}
+        status = cluster.nodes[1].status()
+        assert status["postponed_partitions"] == [2]
+        assert [partition["id"] for partition in status["partitions"]] == [1]
+        assert list_finished(cluster.nodes[1]) == [finished]
+        assert [back_up(cluster.nodes[number], number) for number in (1, 2)] == ["done", "done"]
+        cluster.start(0)
+        cluster.wait_until_grown()
+    with NodeProcess(tmp_path / "copy", *prefix.restoring(2)) as copy:
+        assert copy.waiting_instances() >= created

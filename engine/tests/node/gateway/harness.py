@@ -140,6 +140,7 @@ class Harness:
     # The topology -----------------------------------------------------------------------------------------------------
 
     layout = Layout()
+    postponed_partitions = frozenset()
 
     @property
     def all_members(self):
