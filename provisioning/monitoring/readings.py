@@ -24,6 +24,7 @@ from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import ConditionType, is_true
+from provisioning.domain.health import NodeState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading, Region
 from tenants import audit
@@ -140,13 +141,12 @@ def _read_figures(row: Cluster) -> None:
 
 
 def _has_health_changed(row: Cluster, found: list[NodeFigures]) -> bool:
-    """Return whether the conditions may be wrong about a fault, such as a shortage, or about its end."""
-    stored = conditions.from_json(row.conditions)
-    if is_true(stored, ConditionType.AVAILABLE):
-        # One node's fault may have spread to the others since the last reconciliation.
-        return any(node.status.is_fault for node in found)
-    serving_cells = {cell_of(row.size, node_id) for node_id, it in enumerate(found) if it.status is NodeStatus.SERVING}
-    return conditions.is_answering(stored) and len(serving_cells) == row.size.cells
+    """Return whether the stored health is wrong about a node's fault, such as a shortage, or about its end."""
+    health = row.health
+    shown = {*health.list_nodes(NodeState.SHORT), *health.list_nodes(NodeState.FAULTY)}
+    faulty = {node_id for node_id, node in enumerate(found) if node.status.is_fault}
+    serving = {node_id for node_id, node in enumerate(found) if node.status is NodeStatus.SERVING}
+    return bool(faulty - shown or serving & shown)
 
 
 def _has_reachability_changed(row: Cluster, found: list[NodeFigures]) -> bool:

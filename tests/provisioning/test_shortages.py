@@ -123,9 +123,8 @@ def test_a_known_shortage_is_reconciled_when_it_ends(cluster, api, has_ended):
     api.reasons[f"fp-{cluster.pk}"] = "disk_low"
     readings.read_due()
     fill_region(cluster, 40)
-    rejecting = {"status": "False", "reason": "NewWorkRejected"}
-    shown = [found | rejecting if found["type"] == "Available" else found for found in cluster.conditions]
-    Cluster.objects.filter(pk=cluster.pk).update(conditions=shown, due_at=LATER)
+    short = cluster.stored_health | {"nodes": [cluster.stored_health["nodes"][0] | {"state": "short"}]}
+    Cluster.objects.filter(pk=cluster.pk).update(stored_health=short, due_at=LATER)
     ClusterReading.objects.update(read_at=F("read_at") - 2 * readings.INTERVAL)
     if has_ended:
         api.reasons.clear()
