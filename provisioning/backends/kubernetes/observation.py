@@ -27,6 +27,7 @@ from provisioning.backends.engine.node import (
     find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
+from provisioning.backends.kubernetes.checks.data_checks import would_lose_data
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.objects.claims import Claim, volume_mib
 from provisioning.backends.kubernetes.objects.events import explain_missing_pod, explain_waiting_pod
@@ -251,8 +252,10 @@ class Observation:
         node = replace(node, is_single=started.is_single, cells=started.cells, lacks_disk=node_id in self._small_claims)
         if pod is None:
             return replace(node, running=node_id in self._coming_nodes)
+        node = self._state(node_id).report.add_to(node)
         return replace(
-            self._state(node_id).report.add_to(node),
+            node,
+            may_hold_only_copy=node.may_hold_only_copy or would_lose_data(self._desired, self._workload, node_id),
             running=True,
             run=pod.run,
             stopping=pod.is_stopping,

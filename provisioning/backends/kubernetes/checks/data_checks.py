@@ -39,12 +39,17 @@ def require_safe_start(desired: DesiredCluster, workload: Workload) -> None:
         )
 
 
-def require_safe_restart(desired: DesiredCluster, workload: Workload, node_ids: Iterable[int]) -> None:
-    """Raise `Temporary` if most claims in a node's cell were deleted. Such a claim lasts only as long as its pod."""
+def would_lose_data(desired: DesiredCluster, workload: Workload, node_id: int) -> bool:
+    """Return whether most claims in a node's cell were deleted. Such a claim lasts only as long as its pod."""
     copies = workload.template.copies
-    claims = (claim for node_id, claim in workload.node_claims.items() if node_id < workload.template.cells * copies)
+    claims = (claim for owner, claim in workload.node_claims.items() if owner < workload.template.cells * copies)
     deleted = Counter(cell_in(claim) for claim in claims if meta(claim).get("deletionTimestamp"))
-    if desired.requires_data and any(deleted[cell_of(desired.size, node_id)] > copies // 2 for node_id in node_ids):
+    return desired.requires_data and deleted[cell_of(desired.size, node_id)] > copies // 2
+
+
+def require_safe_restart(desired: DesiredCluster, workload: Workload, node_ids: Iterable[int]) -> None:
+    """Raise `Temporary` if the restart of these nodes would lose data."""
+    if any(would_lose_data(desired, workload, node_id) for node_id in node_ids):
         raise Temporary(
             with_note(
                 "The engine is not restarted, because its region would then delete its data. An operator must act.",

@@ -97,6 +97,18 @@ def test_each_container_and_each_pod_is_another_run():
     assert len({node.run for node in observed.nodes}) == 3
 
 
+@pytest.mark.parametrize(("deleted_claims", "is_protected"), [(1, False), (2, True)])
+def test_a_hung_pod_holds_the_only_copy_if_most_claims_end_with_their_pods(deleted_claims, is_protected):
+    claims = tuple(deleted({"metadata": {"name": f"data-engine-{node_id}"}}) for node_id in range(deleted_claims))
+    workload = replace(workload_of(unready(containers="False"), READY, READY), claims=claims)
+    workload.stateful_set["spec"]["template"] = READY
+    found = ObservedObjects(objects.namespace(), workload, now=objects.NOW)
+
+    observed = Observation(replace(DESIRED, requires_data=True), found, objects.SETTINGS).report()
+
+    assert observed.node(0).may_hold_only_copy == is_protected
+
+
 def test_any_node_reports_the_backup():
     observed = observe(CREATING, READY, READY, state=replace(SERVING, backup=(TaskState.DONE, "")))
 
