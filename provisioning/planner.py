@@ -261,6 +261,11 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster, health: He
     # If a node has other data than desired, a restore is in progress. That restore replaces the surviving data too.
     if observed.data_loss is not None and all(node.has_desired_data for node in observed.nodes):
         return _plan_after_loss(desired, observed, health, observed.data_loss)
+    # The backup before a change needs only a majority, even if the change itself will have to wait.
+    awaits_start = any(not observed.node(it).running for it in desired.node_ids if it not in health.down_nodes)
+    is_faulty = not health.is_whole and not awaits_start and not desired.placement.frozen_for
+    if desired.backup is not None and is_faulty and isinstance(plan_backup(observed, health), TakeBackup):
+        return TakeBackup()
     if _runs_on_majority(desired, observed, health):
         action = _plan_last_steps(desired, observed, health)
         if action is not None and not isinstance(action, Wait):

@@ -4,6 +4,8 @@ They use real components, except for these fakes and patches, each with its reas
 
 - a region in memory (`fake_region.py`), or in a folder for several processes (`shared_region.py`). Reason: exactly
   timed faults; thousands of reconciliations.
+- simulated engines, and a replaced time function in PostgreSQL (`provisioning/simulation`). Reason: faults that last
+  for hours.
 - `tests/examples/gateway.py`. Reason: a busy engine.
 - a fault-injecting proxy before localstripe (`billing/payments/servers.py`). Reason: localstripe lacks parts of
   Stripe.

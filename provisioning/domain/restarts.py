@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from provisioning.domain.cells import cell_of, log_nodes_of
-from provisioning.domain.health import Health
+from provisioning.domain.health import Health, NodeState
 from provisioning.domain.revocations import needs_restart_to_revoke
 from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, ObservedCluster, ObservedNode
 
@@ -112,7 +112,9 @@ def find_hung(desired: DesiredCluster, observed: ObservedCluster, health: Health
         members = [health.nodes[it] for it in log_nodes_of(desired.size, cell_of(desired.size, hung.node_id))]
         if any(node.may_hold_only_copy for node in (hung, *members)):
             continue
-        with_disk = [node for node in members if node.run and not observed.node(node.node_id).stopping]
+        # A process that has never served or responded may run on an empty disk.
+        silent = [node for node in members if node.state is NodeState.SILENT and (node.has_served or node is hung)]
+        with_disk = [*silent, *(node for node in members if observed.node(node.node_id).responds)]
         if hung.is_missing or len(with_disk) > len(members) // 2:
             return hung.node_id
     return None

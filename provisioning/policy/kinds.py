@@ -311,3 +311,8 @@ _UNDECLARED = Declaration()
 def declaration_of(kind: str | None) -> Declaration:
     """Return a kind's declaration. No kind, or one of a later release, has the defaults."""
     return KINDS.get(OperationKind(kind), _UNDECLARED) if kind else _UNDECLARED
+
+
+def is_change(kind: str | None) -> bool:
+    """Return whether there is an operation, and it is not of a kind that runs beside a change."""
+    return kind is not None and kind not in SIDE_KINDS

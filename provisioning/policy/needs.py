@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from provisioning.domain.data_loss import name_nodes
 from provisioning.domain.health import NodeState, describe_missing
 from provisioning.domain.situation import Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import NotAvailable
-from provisioning.policy.declaration import Declaration, Need, Rank
-from provisioning.policy.kinds import declaration_of
+from provisioning.policy.declaration import Declaration, Need
+from provisioning.policy.kinds import is_change
 
 _AWAIT_NODE = "Try again when every node is back; if that takes more than a few minutes, an operator must act."
 
@@ -27,14 +28,22 @@ def health_refusal(
     # Of the requests that a suspended cluster takes, only these start its nodes.
     if declared.needs is Need.NOTHING or not (is_running or declared.is_rollout or declared.changes_region):
         return None
+    if not is_running and health.down_nodes:
+        return NotAvailable(
+            f"The cluster last ran without {name_nodes(health.down_nodes)}, and cannot be {declared.participle} "
+            "without all its nodes. Resume the cluster first, to see whether they are all back."
+        )
     if is_running and not health.serves and declared.needs is not Need.NO_MISSING_NODE:
         if situation.region.maintenance_since is not None:
             advice = "Try again when the region’s maintenance ends."
         else:
             advice = "This cluster’s conditions say what it is waiting for."
         return NotAvailable(f"Only a healthy cluster can be {declared.participle}. {advice}")
-    if declared.needs is Need.MAJORITY:
-        return None
+    return None if declared.needs is Need.MAJORITY else _node_refusal(declared, situation, cured_nodes)
+
+
+def _node_refusal(declared: Declaration, situation: Situation, cured_nodes: Collection[int]) -> NotAvailable | None:
+    health = situation.health
     if missing := set(_list_missing(situation)).difference(cured_nodes):
         cause = f"{describe_missing(missing)} The cluster cannot be {declared.participle} without all its nodes."
         return NotAvailable(f"{cause} {_AWAIT_NODE} {declared.way_out}".rstrip())
@@ -49,5 +58,5 @@ def health_refusal(
 def _list_missing(situation: Situation) -> list[int]:
     """Return the missing nodes, except one that the open change may just be restarting."""
     health = situation.health
-    is_changing = situation.operation is not None and declaration_of(situation.operation).rank is not Rank.BESIDE
+    is_changing = is_change(situation.operation)
     return [node_id for node_id in health.missing_nodes if not is_changing or node_id in health.down_nodes]

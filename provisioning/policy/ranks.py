@@ -7,7 +7,7 @@ from provisioning.domain.releases import version_order
 from provisioning.domain.situation import Rollout, Situation
 from provisioning.errors import OperationInProgress
 from provisioning.policy.declaration import Declaration, Rank
-from provisioning.policy.kinds import declaration_of
+from provisioning.policy.kinds import declaration_of, is_change
 
 
 def rank_refusal(declared: Declaration, situation: Situation) -> OperationInProgress | None:
@@ -50,7 +50,7 @@ def _rollout_refusal(rollout: Rollout, situation: Situation) -> OperationInProgr
     previous = rollout.previous_release
     direction = "upgrade" if version_order(previous) < version_order(situation.release) else "downgrade"
     what = f"The {direction} from {previous} to {situation.release}" if previous else "The restore of a backup"
-    if situation.operation is not None:
+    if is_change(situation.operation):
         return OperationInProgress(f"{what} is in progress. Wait for it to finish, or cancel it while you still can.")
     last_resort = " If it cannot be cancelled, restore a backup." if previous else ""
     return OperationInProgress(f"{what} has failed. Retry or cancel it.{last_resort}")

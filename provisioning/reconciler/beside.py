@@ -19,15 +19,18 @@ from provisioning.domain.revocations import has_revoked, has_token_version, is_m
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import BackupFailed, Fenced
 from provisioning.planner import TakeBackup, Wait
-from provisioning.policy.actions import maintenance_or_pause
+from provisioning.policy.actions import maintenance_or_pause, rollback_discards_work
 from provisioning.policy.kinds import declaration_of
 from provisioning.reconciler import deadlines, delays, results
 from provisioning.services import ReconcileResult
 from provisioning.sql import is_unavailable
+from tenants.services.revocations import revoke_all_tokens
 
 logger = logging.getLogger(__package__)
 
-_DATA_REPLACED = "A restore is replacing the cluster’s data, so this backup could not hold all work before its request."
+_DATA_REPLACED = (
+    "The cluster’s data is being replaced, so this backup would lack earlier work. Take another afterwards."
+)
 _UNDELIVERED = "Not every node that may take clients has confirmed the revocation."
 
 
@@ -82,7 +85,12 @@ def _advance_backup(inputs: read.ReconcileInput, observed: ObservedCluster, chan
     has_other_data = not all(node.has_desired_data for node in observed.nodes if not node.is_unreachable)
     is_restoring = has_other_data or declaration_of(inputs.situation.operation).reads_backup
     is_restarting = change.executed and isinstance(change.action, planner.StopEngine)
-    if (is_restoring and not health.serves) or (has_other_data and is_restarting):
+    discards_work = (
+        change.is_rolled_back
+        and inputs.row.rollout_deadline is not None
+        and rollback_discards_work(inputs.situation.operation, nodes=inputs.desired.size.nodes)
+    )
+    if (is_restoring and not health.serves) or (has_other_data and is_restarting) or discards_work:
         raise BackupFailed(_DATA_REPLACED)
     policy.enforce(maintenance_or_pause(inputs.situation))
     action = planner.plan_backup(observed, health)
@@ -100,6 +108,9 @@ def _advance_revocation(
     """Report the progress of a revocation. `engine_access` delivers it, and the planner restarts older engines."""
     if inputs.desired.lifecycle is not Lifecycle.RUNNING and change.is_complete:
         return ReconcileResult(observed, None)
+    if _lacks_entry(inputs):
+        revoke_all_tokens(inputs.row.audience_id, names_credentials=True)
+        return ReconcileResult(observed, Wait(StepKind.DELIVER_REVOCATION))
     if change.action is not None and _waits_for_restart(inputs, observed, change):
         return ReconcileResult(
             observed,
@@ -114,6 +125,13 @@ def _advance_revocation(
         return ReconcileResult(observed, None)
     waits_for = f"{_UNDELIVERED} {observed.management_failure or observed.waits_for}".rstrip()
     return ReconcileResult(observed, Wait(StepKind.DELIVER_REVOCATION), waits_for=waits_for)
+
+
+def _lacks_entry(inputs: read.ReconcileInput) -> bool:
+    """Return whether Flowplane 0.4.0 has accepted the revocation. It counted on a restart, and left nothing to send."""
+    operation = next(it for it in inputs.side_operations if it.kind == OperationKind.REVOKE_ACCESS)
+    _, version = operation.changes["access_epoch"]
+    return version > inputs.desired.revocation.version and supports(inputs.row.release_id, Feature.LIVE_REVOCATION)
 
 
 def _is_enforced(inputs: read.ReconcileInput, observed: ObservedCluster) -> bool:

@@ -16,7 +16,7 @@ from provisioning import executor, planner, policy, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.conditions import code_of
-from provisioning.domain.enums import Condition, FormerState, StepKind
+from provisioning.domain.enums import Condition, FormerState
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import (
     DeletionLimitReached,
@@ -224,9 +224,7 @@ def _reserve_for_restart(action: Action, backend: ClusterBackend, inputs: read.R
     """
     desired = inputs.desired
     token = inputs.row.fencing_token
-    # A hung node serves nobody, so its stop risks nothing.
-    is_hung = action.step is StepKind.RESTART_HUNG
-    if isinstance(action, StopEngine) and not is_hung and desired.lifecycle is Lifecycle.RUNNING:
+    if isinstance(action, StopEngine) and desired.lifecycle is Lifecycle.RUNNING:
         return backend.reserve(desired, action.node_ids, fencing_token=token)
     if _begins_growth(action, inputs):
         return backend.reserve(desired, desired.node_ids, fencing_token=token)
@@ -250,7 +248,8 @@ def _maintain_stalled(
     is_allowed = policy.may_run_while_stalled(action, known)
     executed = False
     try:
-        if is_allowed and find_backoff(action, known) is None:
+        is_due = is_allowed and find_backoff(action, known) is None
+        if is_due and not (isinstance(action, StopEngine) and _reserve_for_restart(action, backend, inputs)):
             executed = _act(action, backend, inputs, observed) is not ActionResult.NONE
     except Fenced:
         raise

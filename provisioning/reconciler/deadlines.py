@@ -19,7 +19,7 @@ from provisioning.reconciler import delays, results
 from provisioning.services import ReconcileResult
 
 _NOT_UNDONE = "Nothing is undone: Flowplane keeps trying, and an operator must act."
-_STILL_DESIRED = "The request stays in force, and takes effect once an operator has removed the cause."
+_STILL_DESIRED = "The request stays in force, and completes by itself once an operator has removed the cause."
 
 
 def apply_to_change(inputs: read.ReconcileInput, result: ReconcileResult) -> ReconcileResult:

@@ -69,6 +69,12 @@ QUARANTINE_SECONDS = 3600.0
 def after_action(action: Action, action_result: ActionResult, inputs: read.ReconcileInput) -> float:
     """Return the delay after an action. It is longer for slow actions."""
     if isinstance(action, RemoveCluster) and action_result is ActionResult.STARTED:
+        if (
+            inputs.deadline.at is not None
+            and inputs.deadline.at < inputs.now
+            and action.step in inputs.deadline.timed_steps
+        ):
+            return MAX_BACKOFF_SECONDS
         if workqueue.is_watched(inputs.row.region_id):
             return REMOVE_WATCHED_RETRY_SECONDS
         return REMOVE_RETRY_SECONDS

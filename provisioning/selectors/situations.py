@@ -34,7 +34,7 @@ from provisioning.domain.situation import (
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_RESTORING, Backup, Cluster, Operation, OperationStep, Region
 from provisioning.models.operations import IS_SIDE_OPERATION
-from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS
+from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS, is_change
 from tenants.db_time import database_now
 
 
@@ -47,7 +47,7 @@ def load_situation(row: Cluster, now: datetime | None = None) -> Situation:
     situation = situation_of(row, now=now or database_now(), operation_kind=operation)
     if switched_at is not None:
         situation = replace(situation, has_switched=True)
-    if situation.rollout and row.previous_release_id and not operation and _has_failed_irreversibly(row):
+    if situation.rollout and row.previous_release_id and not is_change(operation) and _has_failed_irreversibly(row):
         return replace(situation, rollout=replace(situation.rollout, has_failed_irreversibly=True))
     return situation
 

@@ -11,7 +11,7 @@ from uuid import UUID
 from django.db.models import F
 from django.db.models.functions import Now
 
-from provisioning import planner
+from provisioning import planner, workqueue
 from provisioning import selectors as read
 from provisioning.domain.enums import (
     OPEN_STATES,
@@ -26,10 +26,11 @@ from provisioning.errors import (
     DeadlineMissed,
 )
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.policy.kinds import SIDE_KINDS
+from provisioning.models.operations import IS_SIDE_OPERATION
+from provisioning.policy.kinds import SIDE_KINDS, declaration_of
 from provisioning.services import drills
 from provisioning.services.notifications.webhook_events import announce_operation
-from provisioning.services.operations import open_operation
+from provisioning.services.operations import open_operation, reopen_operation
 from provisioning.services.outcomes import ReconcileResult
 from provisioning.services.rollouts import rolled_back_fields
 from provisioning.services.validating import resizes
@@ -174,3 +175,17 @@ def is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> boo
         return serves and first.digest == desired.digest and not result.reverts_size
     has_grown = inputs.resize is not None and inputs.resize.added_memory_mib > 0
     return result.is_complete or (has_grown and planner.is_applied(desired, observed) and not observed.lacks_disk)
+
+
+def reopen_late(row: Cluster, *, is_on_all_nodes: bool) -> None:
+    """Retry the change that failed at its deadline, now that it has taken effect. The caller holds the row's lock.
+
+    It would otherwise stay the cluster's latest failure, and cancelling a creation would delete a cluster in use.
+    """
+    late = row.operations.exclude(IS_SIDE_OPERATION).filter(
+        state=OperationState.FAILED, error_code=DeadlineMissed.code, spec_generation=row.spec_generation
+    )
+    for operation in late:
+        if is_on_all_nodes or declaration_of(operation.kind).succeeds_with_majority:
+            reopen_operation(operation)
+            workqueue.enqueue(row.pk)

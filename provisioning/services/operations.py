@@ -54,6 +54,20 @@ def _build_step(operation: Operation, position: int, kind: StepKind) -> Operatio
     )
 
 
+def reopen_operation(operation: Operation) -> None:
+    """Give a failed or waiting operation another attempt, with new deadlines."""
+    retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
+    # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
+    retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
+    retried_steps.update(state=StepState.PENDING)
+    operation.state = OperationState.RUNNING
+    operation.attempts += 1
+    operation.error_code = operation.error_message = ""
+    operation.finished_at = None
+    operation.deadline_at, operation.timed_steps = None, []
+    operation.save()
+
+
 def supersede_operations(row: Cluster, *, error_code: str, message: str, only: Q | None = None) -> None:
     """Cancel a cluster's open operations, or those that match `only`, and fail the pending backup of any of them."""
     operations = list(Operation.objects.filter(only or Q(), cluster=row, state__in=OPEN_STATES))

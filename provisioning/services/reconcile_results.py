@@ -43,7 +43,7 @@ from provisioning.models import Cluster, Operation
 from provisioning.policy.kinds import ROLLOUT_TIMEOUT, declaration_of
 from provisioning.services import backups, drills, start_attempts
 from provisioning.services.notifications.webhook_events import announce_health
-from provisioning.services.operation_progress import is_resize_final, write_progress
+from provisioning.services.operation_progress import is_resize_final, reopen_late, write_progress
 from provisioning.services.outcomes import ReconcileResult
 from provisioning.services.rollouts import find_start_of_fault
 from provisioning.services.stores import backup_damage
@@ -62,7 +62,8 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
         Fenced: another reconciliation has taken the lease, and nothing was written.
     """
     _mark_damaged_backups(inputs, result)
-    if inputs.open_operation_id is None and not result.finishes_deletion and not result.side_results:
+    has_caught_up = _has_caught_up(inputs, result)
+    if inputs.open_operation_id is None and not (result.finishes_deletion or result.side_results or has_caught_up):
         _write_observed(inputs, result)
         return
     with transaction.atomic():
@@ -73,6 +74,8 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
                 _write_backup(inputs, side_result)
         if inputs.desired_by_change.backup is not None:
             _write_backup(inputs, result)
+        if has_caught_up:
+            reopen_late(inputs.row, is_on_all_nodes=result.action is None)
         operation = None
         if inputs.open_operation_id is not None:
             operation = write_progress(inputs.open_operation_id, inputs, result)
@@ -80,6 +83,14 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
             _finish_deletion(inputs, operation)
         if operation is not None and operation.state == OperationState.SUCCEEDED:
             _handle_success(inputs, operation)
+
+
+def _has_caught_up(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether a cluster without an open change was out of date, and has nothing left to do."""
+    if inputs.open_operation_id is not None or not result.is_complete:
+        return False
+    previous = from_json(inputs.row.conditions)
+    return bool(previous) and not is_true(previous, ConditionType.UP_TO_DATE)
 
 
 def _mark_damaged_backups(inputs: read.ReconcileInput, result: ReconcileResult) -> None:

@@ -273,7 +273,7 @@ def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> Cal
 def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
     detail = selectors.cluster(actor, cluster_id)
     history = selectors.operations_of(actor, parse_page("6", ""), cluster_id).items
-    open_ids = [entry.id for entry in history if entry.is_open]
+    open_ids: list[UUID | None] = [entry.id for entry in history if entry.is_open]
     if detail.current_operation_id not in (open_ids or [None]):
         # An operation started or finished between the two reads, and the page would contradict itself.
         detail = selectors.cluster(actor, cluster_id)

@@ -27,7 +27,7 @@ from provisioning.services.cluster.undo import (
     validate_rollback,
 )
 from provisioning.services.notifications.webhook_events import announce_operation
-from provisioning.services.operations import make_due, make_due_beside, supersede_operations
+from provisioning.services.operations import make_due, make_due_beside, reopen_operation, supersede_operations
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -127,16 +127,7 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
         request_backup(row, declaration_of(operation.kind).backup_first or BackupReason.MANUAL)
     _make_due_for(operation)
-    retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
-    # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
-    retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
-    retried_steps.update(state=StepState.PENDING)
-    operation.state = OperationState.RUNNING
-    operation.attempts += 1
-    operation.error_code = operation.error_message = ""
-    operation.finished_at = None
-    operation.deadline_at, operation.timed_steps = None, []
-    operation.save()
+    reopen_operation(operation)
     audit.record(
         actor, action="operation.retry_requested", target=operation, changes={"attempts": [None, operation.attempts]}
     )

@@ -20,6 +20,7 @@ from common.errors import ControlPlaneError
 from provisioning.domain.enums import OPEN_STATES, OperationKind, SleepReason
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation, SleepState
+from provisioning.policy.kinds import MOVE_KINDS, ROLLOUT_KINDS
 from provisioning.policy.sleep import Sleep, choose_sleep, needs_confirmation
 from provisioning.selectors import sleep as read
 from provisioning.services import stale_database
@@ -139,7 +140,7 @@ def _follow(cluster: Cluster, state: SleepState, sleep: Sleep | None, now: datet
 
 def _must_keep_running(cluster: Cluster) -> bool:
     """Return whether a suspension would cancel a backup or a decision, or stop the nodes that survived a loss."""
-    kinds = (OperationKind.BACK_UP, OperationKind.CONTINUE)
+    kinds = (OperationKind.BACK_UP, OperationKind.CONTINUE, *ROLLOUT_KINDS, *MOVE_KINDS)
     return cluster.data_loss is not None or cluster.operations.filter(kind__in=kinds, state__in=OPEN_STATES).exists()
 
 

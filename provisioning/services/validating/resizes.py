@@ -13,6 +13,7 @@ from typing import Any
 from provisioning import planner
 from provisioning import selectors as read
 from provisioning.domain import layouts
+from provisioning.domain.data_loss import name_nodes
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.health import NodeState
 from provisioning.domain.spec import Lifecycle
@@ -51,11 +52,22 @@ def validate_resize(size_slug: str) -> ChangeValidator:
             )
         if layouts.growth_of(row.layout, size):
             _require_no_less_room(row.previous_size or row.size, size)
+            _require_all_nodes_at_suspension(row)
         limits.require_capacity_to_resize(row, size)
         require_health(row, OperationKind.RESIZE, cured_nodes=_list_cured_nodes(row, size))
         return plan_resize(row, size)
 
     return validate
+
+
+def _require_all_nodes_at_suspension(row: Cluster) -> None:
+    """Refuse to grow a cluster that lacked a node when it stopped. New logs need all nodes, and cannot be removed."""
+    lacking = [node.node_id for node in row.health.nodes if node.is_down or node.missing_seconds > 0]
+    if lacking and not row.health.serves:
+        raise NotAvailable(
+            f"More partitions or replicas need every node, and the cluster last ran without {name_nodes(lacking)}. "
+            "Keep their numbers for now, or try again when the cluster runs with all its nodes."
+        )
 
 
 def _list_cured_nodes(row: Cluster, size: Size) -> list[int]:

@@ -9,7 +9,7 @@ from django.db import connection
 
 from billing.models import Plan
 from embedded.database import superuser_address
-from provisioning import executor
+from provisioning import executor, workqueue
 from provisioning.models import Channel, Region, Release, Size
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import make_person
@@ -50,6 +50,8 @@ def world(superuser, settings, monkeypatch):
     superuser.execute(_FORGET_CLUSTERS)
     superuser.execute("VACUUM provisioning_cluster, provisioning_operation, provisioning_operationstep")
     monkeypatch.setattr(random, "uniform", random.Random(0).uniform)
+    # A real watch announces itself with a key that expires in real time.
+    monkeypatch.setattr(workqueue, "is_watched", lambda _slug: True)
     clock = DatabaseClock()
     owner = make_person()
     put_on_plan(owner, "team")

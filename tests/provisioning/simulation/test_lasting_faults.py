@@ -2,9 +2,12 @@
 
 import pytest
 
+from provisioning import services
+from tests.engine_releases import OLDER_RELEASE
 from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.engines import NodeFault
 from tests.provisioning.simulation.histories import start_cluster
+from tests.provisioning.simulation.world import HOUR
 
 NODE_DOWN = [NodeFault.LOST_MACHINE, NodeFault.CANNOT_START, NodeFault.CRASH_LOOP, NodeFault.CUT_OFF]
 
@@ -55,3 +58,66 @@ def test_a_cluster_that_lacks_a_node_says_so(world, fault):
     start_with_fault(world, fault)
 
     assert world.shown.phase == "degraded"
+
+
+@pytest.mark.parametrize("shape", ["one", "cells"])
+def test_a_backup_is_taken_during_a_shortage(world, shape):
+    judge = start_with_fault(world, "disk", shape)
+
+    assert judge.send_at_rest("back_up").state == "succeeded"
+
+
+def test_the_status_leads_out_of_a_shortage_while_a_node_is_down(world):
+    judge = start_with_fault(world, NodeFault.CRASH_LOOP)
+    faults.cause(world, "memory", 1)
+    world.run(120)
+
+    assert judge.follow_advice(world.shown.nodes_warning)
+
+    assert world.shown.is_available
+
+
+def test_a_preview_names_the_missing_node(world):
+    start_with_fault(world, NodeFault.CANNOT_START)
+
+    preview = services.preview(services.suspend_cluster, actor=world.actor, cluster_id=world.cluster_id)
+
+    assert preview.warnings == ("Node 0 is not serving. This operation runs on the other nodes.",)
+
+
+def test_a_missing_node_is_polled_rarely(world):
+    start_with_fault(world, NodeFault.LOST_MACHINE)
+    world.run(HOUR)
+    before = world.region.observations
+
+    world.run(HOUR)
+
+    assert world.region.observations - before <= 13
+
+
+def test_a_crashed_node_does_not_wait_for_the_backoff_of_one_that_is_down(world):
+    start_with_fault(world, NodeFault.CRASH_LOOP)
+    world.run(600)
+
+    faults.cause(world, "crash", 1)
+    world.run(5)
+
+    assert world.engine.serves
+
+
+def test_a_suspended_cluster_that_lacked_a_node_gets_no_more_partitions(world):
+    judge = start_with_fault(world, NodeFault.CANNOT_START)
+    judge.send_at_rest("suspend")
+
+    assert judge.send("reshape") is None
+
+
+def test_an_engine_that_cannot_be_told_restarts_for_a_revocation(world):
+    judge = start_cluster(world, "three", OLDER_RELEASE)
+    faults.cause(world, NodeFault.CANNOT_START)
+
+    operation = judge.send_at_rest("revoke_access")
+
+    assert operation.state == "succeeded"
+    assert not world.engine.nodes[1].accepts(1, 0)
+    assert not world.engine.nodes[2].accepts(1, 0)

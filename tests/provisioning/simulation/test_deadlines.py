@@ -1,0 +1,193 @@
+"""A fault begins after a request was accepted. The operation ends in time or alerts, and blocks no cure."""
+
+import pytest
+
+from provisioning import services
+from provisioning.domain.enums import OperationKind
+from provisioning.models import Cluster, Operation
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
+from provisioning.services import regions
+from provisioning.services.operations import open_operation
+from tenants.models import Audience
+from tests.engine_releases import CURRENT_RELEASE
+from tests.provisioning.helpers import OPERATOR
+from tests.provisioning.simulation import faults
+from tests.provisioning.simulation.engines import NodeFault
+from tests.provisioning.simulation.histories import start_cluster
+from tests.provisioning.simulation.world import HOUR
+
+
+def hold_up(world, name, fault=NodeFault.CANNOT_START, shape="three"):
+    """Return the judge, and an operation whose fault began before a worker did."""
+    judge = start_cluster(world, shape)
+    operation = judge.send(name)
+    faults.cause(world, fault)
+    world.run(5)
+    return judge, operation
+
+
+@pytest.mark.parametrize(
+    ("name", "code"),
+    [
+        ("upgrade", "upgrade_failed"),
+        ("resize", "resize_failed"),
+        ("restore_backup", "restore_failed"),
+        ("move", "move_failed"),
+        ("restart", "deadline_missed"),
+    ],
+)
+def test_an_operation_that_needs_the_node_fails_without_an_outage(world, name, code):
+    _, operation = hold_up(world, name)
+
+    shown = world.finish(operation)
+
+    assert shown.state == "failed"
+    assert shown.error_code == code
+    assert "Node 0 is not serving." in shown.error_message
+    assert world.clock.seconds < 21 * 60
+    assert world.outages == 0
+
+
+@pytest.mark.parametrize("name", ["resize", "restore_backup"])
+@pytest.mark.parametrize("beside", ["back_up", "revoke_access"])
+def test_a_side_operation_leaves_the_waiting_change_open(world, name, beside):
+    judge, operation = hold_up(world, name)
+
+    shown = judge.send_at_rest(beside)
+
+    assert shown.state == "succeeded"
+    assert world.list_open_operations() == [operation.pk]
+
+
+def test_an_upgrade_takes_its_backup_although_it_has_to_wait(world):
+    hold_up(world, "upgrade")
+
+    assert world.row.backups.get(reason="before_upgrade").state == "completed"
+
+
+def test_scheduled_backups_go_on_beside_an_overdue_growth(world):
+    _, operation = hold_up(world, "reshape")
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, backup_every_hours=1)
+
+    world.run(2.5 * HOUR)
+
+    assert world.row.backups.filter(reason="scheduled", state="completed").count() >= 2
+    assert list(OPERATOR_ALERTS["deadline"].select(Operation.objects.all())) == [operation]
+
+
+@pytest.mark.parametrize(("fault", "cure"), [("memory", "resize"), (NodeFault.CANNOT_START, "suspend")])
+def test_a_waiting_upgrade_yields_to_a_cure(world, fault, cure):
+    judge, upgrade = hold_up(world, "upgrade", fault)
+    world.run(90)
+
+    shown = judge.send_at_rest(cure)
+
+    assert shown.state == "succeeded"
+    assert world.finish(upgrade).state == "cancelled"
+    assert world.row.release_id == CURRENT_RELEASE
+
+
+@pytest.mark.parametrize("fault", [NodeFault.LOST_MACHINE, NodeFault.CANNOT_START, NodeFault.CRASH_LOOP])
+def test_a_restore_that_loses_a_node_during_its_stop_serves_again_within_three_minutes(world, fault):
+    restore = start_cluster(world, "three").send("restore_backup")
+    world.run(60, until=lambda: world.outages)
+    faults.cause(world, fault)
+
+    world.run(180)
+
+    assert world.engine.serves
+    assert world.acknowledged <= world.engine.current_work
+    assert world.finish(restore).state == "failed"
+
+
+def test_a_restore_that_has_served_keeps_its_work_when_a_node_fails(world):
+    restore = start_cluster(world, "three").send("restore_backup")
+    world.run(60, until=lambda: world.outages and world.engine.serves)
+    faults.cause(world, NodeFault.CRASH_LOOP)
+
+    assert world.finish(restore).state == "succeeded"
+
+
+def test_a_backup_fails_if_a_restore_replaces_the_data_first(world):
+    judge = start_cluster(world, "three")
+    judge.send("restore_backup")
+    world.run(60, until=lambda: world.outages)
+
+    backup = world.finish(judge.send("back_up"))
+
+    assert backup.error_code == "backup_failed"
+
+
+def test_a_resize_whose_disk_never_arrives_is_rolled_back(world):
+    _, operation = hold_up(world, "resize", "fixed_disks", "one")
+
+    shown = world.finish(operation)
+
+    assert shown.error_code == "resize_failed"
+    assert "disks" in shown.error_message
+    assert world.row.size_id == "one-3"
+
+
+def test_a_late_deletion_stays_open_and_can_be_forced(world):
+    _, operation = hold_up(world, "delete", NodeFault.LOST_MACHINE)
+
+    shown = world.finish(operation)
+
+    assert shown.state == "running"
+    assert shown.error_code == "deadline_missed"
+    assert shown.can_force
+
+
+def test_maintenance_does_not_count_against_a_deadline(world):
+    operation = start_cluster(world, "three").send("upgrade")
+    world.run(5)
+    regions.start_maintenance(actor=OPERATOR, slug="north")
+    world.run(HOUR / 2)
+
+    regions.end_maintenance(actor=OPERATOR, slug="north")
+
+    assert world.finish(operation).state == "succeeded"
+
+
+def test_a_regions_outage_does_not_count_against_a_deadline(world):
+    operation = start_cluster(world, "three").send("upgrade")
+    world.run(5)
+    world.region.is_unreachable = True
+    regions.record_unreachable("north", "It is not responding.")
+    world.run(HOUR / 2)
+
+    world.region.is_unreachable = False
+    regions.record_reachable(world.row.region)
+
+    assert world.finish(operation).state == "succeeded"
+
+
+@pytest.mark.parametrize("name", ["upgrade", "back_up", "restore_backup", "move"])
+def test_an_operation_that_the_previous_release_began_finishes(world, name):
+    operation = start_cluster(world, "three").send(name)
+    world.run(1)
+    Operation.objects.update(deadline_at=None, timed_steps=[])
+    Cluster.objects.update(stored_health=None)
+
+    assert world.finish(operation).state == "succeeded"
+
+
+def test_a_request_that_failed_late_completes_once_its_cause_is_gone(world):
+    _, operation = hold_up(world, "restart")
+    assert world.finish(operation).state == "failed"
+
+    faults.mend_nodes(world)
+    world.run(330)
+
+    assert world.finish(operation).state == "succeeded"
+
+
+def test_a_revocation_that_the_previous_release_accepted_is_delivered(world):
+    start_cluster(world, "three")
+    Audience.objects.filter(pk=world.cluster_id).update(token_version=2)
+    operation = open_operation(world.actor, world.row, OperationKind.REVOKE_ACCESS, (), {"access_epoch": [1, 2]})
+
+    shown = world.finish(operation)
+
+    assert shown.state == "succeeded"
+    assert not world.engine.nodes[0].accepts(1, 0)
