@@ -47,6 +47,7 @@ MESSAGES = {
     "provisioning/backends/engine/stores/store.py": {"cleanup", "removing"},
     "provisioning/backends/engine/tls.py": {"authority"},
     # Any other error of a backend is recorded in the cluster's conditions and in its operation.
+    "provisioning/reconciler/deadlines.py": {"deadline"},
     "provisioning/backends/": {"stalled", "failing", "operations"},
     "provisioning/conditions.py": {"archive", "revocation"},
     "provisioning/domain/data_loss.py": {"data_loss"},

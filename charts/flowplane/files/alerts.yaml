@@ -201,7 +201,23 @@ groups:
         annotations:
           concern: degraded
           summary: A node is unhealthy in {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md#a-node-has-exited
+          runbook: docs/runbook.md#a-node-stays-down
+      - alert: FlowplaneOperationsOverdue
+        expr: max without (instance, pod) (flowplane_concerns{concern="deadline"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          concern: deadline
+          summary: The deadline has passed for {{ $value }} operations in {{ $labels.region }}.
+          runbook: docs/runbook.md#an-operation-has-missed-its-deadline
+      - alert: FlowplaneDisksTooSmall
+        expr: max without (instance, pod) (flowplane_concerns{concern="small_disk"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          concern: small_disk
+          summary: A disk is smaller than its size says in {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md#a-disk-has-not-grown
       - alert: FlowplaneRepairsFailing
         expr: max without (instance, pod) (flowplane_concerns{concern="failing"}) > 0
         for: 30m
