@@ -54,7 +54,10 @@ def check_capacity(
         require_free(port for node in starting for port in ports.of_node(desired.size, node.node_id))
     else:
         # A move's source keeps the client port until it is frozen.
-        require_free(ports.all if desired.placement.prefetch else sorted({ports.grpc, *ports.all}))
+        needed = {*ports.all} if desired.placement.prefetch else {ports.grpc, *ports.all}
+        left_out = set(desired.node_ids).difference(node.node_id for node in starting)
+        unused = {port for node_id in left_out for port in ports.of_node(desired.size, node_id)}
+        require_free(sorted(needed - unused))
     return ports
 
 
