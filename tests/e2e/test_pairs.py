@@ -5,15 +5,25 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from embedded.setup import CHECKOUT
-from tests.pairs.experiment import OPERATIONS, run_pair
+from tests.pairs.evidence import LASTING_FAULT
+from tests.pairs.experiment import OPERATIONS, OPERATIONS_WITHOUT_NODE, run_pair
 from tests.pairs.faults import FAULTS
 from tests.pairs.installation import Pair, installation_for
 from tests.pairs.judge import judge, list_spans
 
 pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(1800)]
 
-PAIRS = [Pair(operation, fault) for fault in FAULTS for operation in OPERATIONS]
-IN_SUITE = {Pair("move", "store_down"), Pair("upgrade", "two_folders"), Pair("backup", "killed_worker")}
+PAIRS = [
+    Pair(operation, fault)
+    for fault in FAULTS
+    for operation in (OPERATIONS_WITHOUT_NODE if fault == LASTING_FAULT else OPERATIONS)
+]
+IN_SUITE = {
+    Pair("move", "store_down"),
+    Pair("upgrade", "two_folders"),
+    Pair("backup", "killed_worker"),
+    Pair("revocation", LASTING_FAULT),
+}
 # A pair mostly waits.
 PAIRS_AT_ONCE = 5
 LOGS = CHECKOUT / "build" / "test-reports" / "pairs"

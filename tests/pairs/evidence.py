@@ -5,6 +5,9 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, field
 
+# This fault precedes the request, and still lasts when the pair is judged.
+LASTING_FAULT = "dead_node"
+
 
 @dataclass(frozen=True)
 class Attempt:
@@ -45,6 +48,9 @@ class Evidence:
         backed_up: the numbers in the backup that the operation has taken, or None if it was no backup.
         requested, claimed, actual: facts such as the release, in the request, in the API and on the machine.
         remedies: what a person had to do after the fault.
+        old_token_seconds: for how long after a revocation a node still accepted a revoked token.
+        were_survivors_stopped: a node has exited that the lasting fault had spared.
+        is_node_left_hanging: a node that had served was frozen, and Flowplane has not ended it.
     """
 
     operation: str
@@ -62,6 +68,9 @@ class Evidence:
     claimed: dict[str, object] = field(default_factory=dict)
     actual: dict[str, object] = field(default_factory=dict)
     remedies: list[str] = field(default_factory=list)
+    old_token_seconds: float = 0.0
+    were_survivors_stopped: bool = False
+    is_node_left_hanging: bool = False
 
     @property
     def acknowledged(self) -> list[Attempt]:

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from datetime import datetime
-from functools import partial
 from pathlib import Path
 from typing import Any
 from uuid import UUID
@@ -20,15 +19,17 @@ from provisioning.backends.local.record import find_running
 from tests.e2e.clusters import Cluster, running_cluster, with_size
 from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.engine_releases import LATER_RELEASE
-from tests.pairs.evidence import Evidence, Period, Report
+from tests.pairs.evidence import LASTING_FAULT, Evidence, Period, Report
 from tests.pairs.faults import FAULTS, Victim
 from tests.pairs.installation import Installation, Pair
 from tests.pairs.judge import ALERT_LAG_SECONDS, DOWN_ALERT, check_last_report
-from tests.pairs.load import find_instances, under_load
+from tests.pairs.load import find_instances, measure_acceptance, under_load
 from tests.provisioning.backends.ledger import retried
 from tests.provisioning.backends.tokens import EngineClient
 
 OPERATIONS = ("upgrade", "resize", "growth", "restore", "move", "backup", "deletion")
+# A growth is left out, because it begins with a single node.
+OPERATIONS_WITHOUT_NODE = ("revocation", "suspension", "upgrade", "resize", "restore", "move", "backup", "deletion")
 POLL_SECONDS = 2.5
 # An operation may wait for a fault to end. This is enough for one that gives up instead.
 GIVE_UP_SECONDS = 40
@@ -65,9 +66,9 @@ class Experiment:
         self._folders = {
             region: RegionFolder(self._stack.home.region / region).cluster(UUID(cluster.id)) for region in pair.regions
         }
-        roots = Path(cluster.variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
-        token = self._stack.access_token(cluster.variables)
-        self._connect = partial(EngineClient, cluster.variables["ZEEBE_ADDRESS"], roots, token)
+        region = pair.regions[-1 if pair.fault == "hung_node" else 0]
+        self._victim = Victim(installation, region, self._folders[region])
+        self._token = self._stack.access_token(cluster.variables)
         self._first_processes = self._list_processes()
         self._backup = ""
         self._backup_began_at = 0.0
@@ -76,20 +77,69 @@ class Experiment:
         self._operation: dict[str, Any] = {}
         self._shown: dict[str, Any] = {}
         self._last_note = ""
+        self._began_at = time.time()
 
     def run(self) -> Evidence:
         with self._cluster.client as engine:
             retried(engine.deploy)
+        if self._pair.fault == LASTING_FAULT:
+            self._run_with_lasting_fault()
+        else:
+            self._run_with_passing_fault()
+        return self._evidence
+
+    def _run_with_passing_fault(self) -> None:
         with under_load(self._connect, self._evidence.attempts):
             self._take_first_backup()
             with ExitStack() as fault:
                 self._begin(fault)
                 self._await_reaction()
+                if self._pair.fault == "hung_node":
+                    self._await_end_of_hung_node()
             self._note("The fault has ended.")
             if self._watch_until(self._recover):
                 self._watch_until(lambda: not any(check_last_report(self._evidence)), ALERT_LAG_SECONDS)
         self._inspect()
-        return self._evidence
+
+    def _run_with_lasting_fault(self) -> None:
+        evidence = self._evidence
+        with ExitStack() as fault:
+            with under_load(self._connect, evidence.attempts):
+                self._take_first_backup()
+                fault.enter_context(FAULTS[LASTING_FAULT](self._victim))
+                self._await_attempts()
+                self._watch_until(lambda: evidence.reports[-1].phase == "degraded" and self._is_served())
+                survivors = self._list_processes() & self._first_processes
+                self._carry_out_operation()
+                self._await_attempts()
+                self._watch_until(lambda: not any(check_last_report(evidence)), ALERT_LAG_SECONDS)
+            evidence.were_survivors_stopped = not survivors <= self._list_processes()
+            self._inspect()
+
+    def _carry_out_operation(self) -> None:
+        """Request the operation, and wait for its end. A suspension includes the resuming."""
+        evidence = self._evidence
+        self._request()
+        self._note("The operation has been requested.")
+        if evidence.operation == "revocation":
+            old_token = self._token
+            # The load fetches a new token when it connects again.
+            self._token = ""
+            evidence.old_token_seconds = measure_acceptance(self._connect_with, old_token)
+            self._note(f"The old token was accepted for {evidence.old_token_seconds:.1f} s.")
+        self._watch_until(lambda: evidence.state not in _OPEN_STATES)
+        if (evidence.operation, evidence.state) == ("suspension", "succeeded"):
+            evidence.actual["processes while suspended"] = len(self._list_processes())
+            self._operation = self._cluster.request("resume")
+            self._watch_until(lambda: evidence.state not in _OPEN_STATES)
+
+    def _connect(self) -> EngineClient:
+        return self._connect_with(self._token or self._stack.access_token(self._cluster.variables))
+
+    def _connect_with(self, token: str) -> EngineClient:
+        variables = self._cluster.variables
+        roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"])
+        return EngineClient(variables["ZEEBE_ADDRESS"], roots, token)
 
     def _take_first_backup(self) -> None:
         evidence = self._evidence
@@ -106,18 +156,16 @@ class Experiment:
     def _begin(self, fault: ExitStack) -> None:
         """Request the operation, and begin the fault at the moment at which it can do the most harm."""
         pair = self._pair
-        region = pair.regions[-1 if pair.fault == "hung_node" else 0]
-        victim = Victim(self._installation, region, self._folders[region])
         if pair.fault == "killed_worker":
             fault.enter_context(self._installation.worker_lock)
             _wait_until(self._stack.is_fully_running, "The worker")
         if pair.has_fault_first:
-            fault.enter_context(FAULTS[pair.fault](victim))
+            fault.enter_context(FAULTS[pair.fault](self._victim))
             self._request()
         else:
             self._request()
             self._await_critical_step()
-            fault.enter_context(FAULTS[pair.fault](victim))
+            fault.enter_context(FAULTS[pair.fault](self._victim))
         self._note("The operation and the fault have begun.")
 
     def _request(self) -> None:
@@ -129,6 +177,8 @@ class Experiment:
             "restore": ("POST", "/restore-backup", {"backup": self._backup}, {}),
             "move": ("POST", "/move", {"region": target}, {"region": {target}}),
             "backup": ("POST", "/backups", {}, {}),
+            "revocation": ("POST", "/revoke-access", {}, {}),
+            "suspension": ("POST", "/suspend", {}, {"processes while suspended": 0}),
             "deletion": ("DELETE", "?purge=true", None, {"remains": []}),
         }[self._pair.operation]
         evidence.requested_at = time.time()
@@ -141,6 +191,7 @@ class Experiment:
 
     def _await_critical_step(self) -> None:
         """Wait for a move's seal, for the first new node of a rolling restart, or for all nodes of a full restart."""
+        assert self._evidence.state != "refused", f"A healthy cluster refused the request: {self._evidence.message}"
         if self._pair.operation in ("backup", "deletion"):
             return
         if self._pair.operation == "move":
@@ -162,6 +213,12 @@ class Experiment:
             return self._is_served() or is_reported or report.phase in ("deleting", "deleted")
 
         self._watch_until(is_served_or_reported, ALERT_LAG_SECONDS + 20)
+
+    def _await_end_of_hung_node(self) -> None:
+        """Wait for Flowplane to end a node that has served. One that hangs at its start gets 15 minutes."""
+        record = find_running(self._victim.folder.node(0))
+        if record is not None and record.process in self._first_processes:
+            self._evidence.is_node_left_hanging = not self._watch_until(lambda: not record.process.is_alive())
 
     def _recover(self) -> bool:
         """Do what the cluster's status asks of a person. Return whether all is well again."""
@@ -210,9 +267,21 @@ class Experiment:
             evidence.found = find_instances(engine, evidence.acknowledged)
             self._inspect_nodes(retried(engine.topology).partitionsCount)
             if (evidence.operation, evidence.state) == ("backup", "succeeded"):
-                self._cluster.change("restore-backup", backup=self._cluster.backups()[0]["id"])
-                earlier = [attempt for attempt in evidence.acknowledged if attempt.ended_at < evidence.requested_at]
-                evidence.backed_up = {number for number, _ in find_instances(engine, earlier)}
+                self._inspect_backup(engine)
+
+    def _inspect_backup(self, engine: EngineClient) -> None:
+        """Restore it in place, or into a copy if the cluster lacks a node."""
+        evidence = self._evidence
+        backup = self._cluster.backups()[0]["id"]
+        earlier = [attempt for attempt in evidence.acknowledged if attempt.ended_at < evidence.requested_at]
+        if evidence.fault == LASTING_FAULT:
+            settings = {"region": self._pair.regions[0], "from_backup": backup, **with_size(self._pair.size)}
+            with running_cluster(self._stack, self._team, **settings) as copy:
+                found = find_instances(copy.client, earlier)
+        else:
+            self._cluster.change("restore-backup", backup=backup)
+            found = find_instances(engine, earlier)
+        evidence.backed_up = {number for number, _ in found}
 
     def _inspect_nodes(self, partitions: int) -> None:
         def list_regions() -> set[str]:
@@ -221,7 +290,10 @@ class Experiment:
         # A move's other engine is removed after the operation has ended.
         _wait_until(lambda: len(list_regions()) == 1, "The removal of the other engine")
         shown = self._shown
-        records = [read_json(node.record) for node in self._folders[shown["region"]].nodes() if find_running(node)]
+        # The dead node runs for a moment after each start.
+        dead = {0} if self._pair.fault == LASTING_FAULT else set()
+        nodes = [node for node in self._folders[shown["region"]].nodes() if node.node_id not in dead]
+        records = [read_json(node.record) for node in nodes if find_running(node)]
         self._evidence.claimed = {
             "region": {shown["region"]},
             "release": {shown["release"]},
@@ -229,11 +301,11 @@ class Experiment:
             "nodes": shown["size"]["brokers"],
             "partitions": shown["partitions"],
         }
-        self._evidence.actual = {
+        self._evidence.actual |= {
             "region": list_regions(),
             "release": {record["release"] for record in records},
             "memory": {record["memory_mib"] for record in records},
-            "nodes": len(records),
+            "nodes": len(records) + len(dead),
             "partitions": partitions,
         }
 
@@ -297,7 +369,7 @@ class Experiment:
     def _note(self, text: str) -> None:
         if text != self._last_note:
             with self._log.open("a") as log:
-                print(f"{time.time() - self._evidence.requested_at:4.0f} s  {text}", file=log)
+                print(f"{time.time() - self._began_at:4.0f} s  {text}", file=log)
         self._last_note = text
 
 

@@ -16,7 +16,9 @@ import psutil
 
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import find_running
+from tests.pairs.evidence import LASTING_FAULT
 from tests.pairs.installation import DISK_SIZE, Installation
+from tests.provisioning.backends.node_faults import unusable_lock
 
 # Short enough that no operation gives up because of the survivor alone, before the folders are lost.
 SURVIVOR_LAG_SECONDS = 5
@@ -58,7 +60,7 @@ def fill_disk(victim: Victim) -> Iterator[None]:
 
 @contextmanager
 def lose_one_folder(victim: Victim) -> Iterator[None]:
-    """Node 0 takes the backups and the seal, and has the only data when a growth begins."""
+    """Node 0 is the first choice for backups and the seal, and has the only data when a growth begins."""
     _lose_folders(victim.folder.node(0))
     yield
 
@@ -88,6 +90,15 @@ def hang_node(victim: Victim) -> Iterator[None]:
 
 
 @contextmanager
+def break_node(victim: Victim) -> Iterator[None]:
+    """No restart cures it."""
+    node = victim.folder.node(0)
+    with unusable_lock(node.data):
+        _signal(_list_processes(node), signal.SIGKILL)
+        yield
+
+
+@contextmanager
 def kill_worker(victim: Victim) -> Iterator[None]:
     """Kill it during a reconciliation of this cluster, unless the operation has needed none for some seconds."""
     stack = victim.installation.stack
@@ -109,6 +120,7 @@ FAULTS = {
     "two_folders": lose_two_folders,
     "hung_node": hang_node,
     "killed_worker": kill_worker,
+    LASTING_FAULT: break_node,
 }
 
 

@@ -22,6 +22,7 @@ from tests.e2e.clusters import LATER_RELEASES
 from tests.e2e.conftest import later_releases
 from tests.e2e.two_regions import TwoRegions, two_regions
 from tests.pairs.alerts import find_alerts
+from tests.pairs.evidence import LASTING_FAULT
 from tools.scratch import free_port
 
 SCRAPE_SECONDS = 5
@@ -64,7 +65,7 @@ class Pair:
     @property
     def size(self) -> str:
         """A single node has its own way to upgrade and to back up, so it gets the faults that need no replicas."""
-        needs_replicas = self.fault in ("one_folder", "two_folders", "hung_node")
+        needs_replicas = self.fault in ("one_folder", "two_folders", "hung_node", LASTING_FAULT)
         is_single = self.operation in ("upgrade", "backup", "deletion") and not needs_replicas
         return "small" if is_single or self.operation == "growth" else "resilient"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -19,6 +20,9 @@ PAUSE_SECONDS = 1.0
 REQUEST_SECONDS = 5
 # A request for jobs may miss a partition, so an instance counts as lost only after this many.
 SEARCHES = 5
+# The nodes share a port, so this many connections in a row reach each of them.
+CONNECTIONS = 20
+MAX_ACCEPTANCE_SECONDS = 60
 
 
 @contextmanager
@@ -50,6 +54,24 @@ def _start_instance(engine: EngineClient, number: int) -> Attempt:
     with suppress(grpc.RpcError):
         key = engine.call("CreateProcessInstance", seconds=REQUEST_SECONDS, **request).processInstanceKey
     return Attempt(number, sent_at, time.time(), key)
+
+
+def measure_acceptance(connect: Callable[[str], EngineClient], token: str) -> float:
+    """Return for how many seconds any node still accepted a token. It is infinite unless all come to refuse it."""
+    began_at = time.time()
+    accepted_at = began_at
+    refusals = 0
+    while refusals < CONNECTIONS:
+        sent_at = time.time()
+        if sent_at > began_at + MAX_ACCEPTANCE_SECONDS:
+            return math.inf
+        with connect(token) as engine:
+            status = engine.probe(token, REQUEST_SECONDS)
+        if status == "OK":
+            accepted_at = sent_at
+        refusals = refusals + 1 if status == "UNAUTHENTICATED" else 0
+        time.sleep(0.1)
+    return accepted_at - began_at
 
 
 def find_instances(engine: EngineClient, expected: list[Attempt]) -> set[tuple[int, int]]:

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from tests.pairs.alerts import find_alerts
-from tests.pairs.evidence import Attempt, Evidence, Period, Report
-from tests.pairs.judge import DOWN_ALERT, judge
+from tests.pairs.evidence import LASTING_FAULT, Attempt, Evidence, Period, Report
+from tests.pairs.judge import DEGRADED_ALERT, DOWN_ALERT, judge
 
 TIMES = range(0, 700, 10)
 OUTAGE = range(200, 400)
@@ -66,6 +66,7 @@ def test_true_reports_may_lag_a_little(changes):
         ("did not recover", {"reports": reports(down=[690])}),
         ("No alert reported the lost majority", {"remedies": ["continue"]}),
         ("No alert reported the failed", {"state": "failed"}),
+        ("hung node was not restarted", {"is_node_left_hanging": True}),
         ("did not end", {"state": "running"}),
         ("does not say why", {"state": "failed", "message": "Flowplane keeps trying."}),
         ("says that the data is kept", {"state": "failed", "message": "It keeps its data.", "found": WITH_LOSS}),
@@ -77,6 +78,51 @@ def test_true_reports_may_lag_a_little(changes):
 )
 def test_a_false_or_missing_report_is_caught(problem, changes):
     assert problem in " ".join(judge(replace(TRUE_REPORTS, **changes)))
+
+
+def degraded(phase="degraded", during=(), alerts=(DEGRADED_ALERT,)):
+    return [Report(at, phase if at in during else "degraded", True, frozenset(alerts)) for at in TIMES]
+
+
+WITHOUT_NODE = replace(
+    TRUE_REPORTS,
+    operation="revocation",
+    fault=LASTING_FAULT,
+    attempts=[attempt for attempt in ATTEMPTS if attempt.key],
+    reports=degraded(),
+)
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"old_token_seconds": 9},
+        {"operation": "restore", "state": "refused", "message": "Node 0 is down, so create a new cluster."},
+        {"operation": "resize", "state": "failed", "message": "Node 0 is not serving."},
+        {"operation": "suspension", "were_survivors_stopped": True},
+    ],
+)
+def test_without_a_node_a_request_succeeds_is_refused_or_fails(changes):
+    assert judge(replace(WITHOUT_NODE, **changes)) == []
+
+
+@pytest.mark.parametrize(
+    ("problem", "changes"),
+    [
+        ("did not succeed on the nodes that are left", {"state": "refused"}),
+        ("does not give the way out", {"operation": "restore", "state": "refused", "message": "Node 0 is down."}),
+        ("does not name the missing node", {"operation": "resize", "state": "failed", "message": "It is late."}),
+        ("accepted for 11 s", {"old_token_seconds": 11}),
+        ("could not spare", {"were_survivors_stopped": True}),
+        ("worse off", {"attempts": ATTEMPTS}),
+        ("called healthy", {"reports": degraded("healthy", during=[110])}),
+        ("API did not report the missing node", {"reports": degraded("updating", during=OUTAGE)}),
+        ("updating instead of degraded", {"reports": degraded("updating", during=[690])}),
+        ("No alert reported the missing node", {"reports": degraded(alerts=())}),
+    ],
+)
+def test_a_request_that_goes_wrong_without_a_node_is_caught(problem, changes):
+    assert problem in " ".join(judge(replace(WITHOUT_NODE, **changes)))
 
 
 def test_the_shipped_rules_are_evaluated_for_each_region():
