@@ -324,7 +324,7 @@ def test_dry_runs_and_refusals_write_nothing(
     client: APIClient, api: Api, bob: Person, charlie: Person, archived: Cluster, region: FakeRegion, ago: Ago
 ) -> None:
     region.add_point(archived.pk, ago(minutes=50), release=LATER_RELEASE)
-    region.add_point(archived.pk, ago(minutes=40), release="1.9.0")
+    region.add_point(archived.pk, ago(minutes=40), release="1.99.0")
     developer, stranger, as_of = api(bob), api(charlie), ago(hours=2)
     before = dict(region.store.objects), fingerprint_rows(archived.organization)
     assert restore(client, archived, as_of, "?dry_run=true").status_code == 200
