@@ -11,9 +11,10 @@ import sys
 from embedded.setup import CHECKOUT
 from tools.bench.billing_inside.invoice_run import RunResult, compare_runs
 from tools.bench.support.formatting import MET, describe_machine, judge
+from tools.bench.support.sizes import sized
 from tools.testbench import Testbench
 
-INVOICES = 10_000
+INVOICES = sized(10_000, tiny=300)
 MAX_SECONDS = 30
 MAX_CLUSTER_YEAR_BYTES = 40_000
 

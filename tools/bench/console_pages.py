@@ -22,12 +22,13 @@ from http import HTTPStatus
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
 from tools.bench.support.pairs import percentile
+from tools.bench.support.sizes import sized
 from tools.bench.support.web import LOGGED_STATEMENT, superuser, web_process
 from tools.testbench import Testbench
 
-CLUSTERS = 1_000
+CLUSTERS = sized(1_000, tiny=30)
 # With fewer than 21 requests, `percentile` would return the maximum as p95.
-ROUNDS = 21
+ROUNDS = sized(21, tiny=2)
 GOAL_MILLISECONDS, GOAL_STATEMENTS = 100, 20
 
 _OVERHEAD = {
@@ -89,7 +90,6 @@ class PageReader:
 
 def measure_console(*, shows_statements: bool = False) -> list[dict[str, object]]:
     """List every page on stderr, and return the figures of the slowest one and of the one with the most statements."""
-    print("measuring the console", file=sys.stderr)
     bench = Testbench()
     try:
         bench.start(durable=True)

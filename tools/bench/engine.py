@@ -33,6 +33,7 @@ from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_u
 from tools.bench.first_demo import BASELINE
 from tools.bench.idle_clusters import measure_idle_clusters
 from tools.bench.releases import build_release
+from tools.bench.support.parts import Parts
 
 DEMOS = 3
 
@@ -40,12 +41,12 @@ DEMOS = 3
 def main() -> int:
     """Measure, and let the engine's benchmark print one table of everything."""
     programs = _provide_programs()
-    options = sys.argv[1:] or [
-        "--more-figures",
-        json.dumps([_measure_creation(), _measure_demo(), *measure_idle_clusters()]),
-    ]
+    parts = Parts()
+    options = sys.argv[1:] or ["--more-figures", json.dumps(_measure_product(parts))]
     command = [sys.executable, "-m", "benchmark", *programs, *options]
-    return subprocess.run(command, cwd=SOURCE, check=False).returncode
+    status = subprocess.run(command, cwd=SOURCE, check=False).returncode
+    parts.exit_if_failed()
+    return status
 
 
 def _provide_programs() -> list[str]:
@@ -67,8 +68,18 @@ def _provide_programs() -> list[str]:
     return [f"--{name}={path}" for name, path in programs.items()]
 
 
+def _measure_product(parts: Parts) -> list[dict[str, object]]:
+    figures = []
+    with parts.measuring("new clusters"):
+        figures.append(_measure_creation())
+    with parts.measuring("the demo"):
+        figures.append(_measure_demo())
+    with parts.measuring("idle clusters"):
+        figures += measure_idle_clusters()
+    return figures
+
+
 def _measure_creation() -> dict[str, object]:
-    print("measuring new clusters", file=sys.stderr)
     with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):
         machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()):
@@ -107,7 +118,6 @@ def _publish(variables: dict[str, str], token: str) -> object | None:
 
 
 def _measure_demo() -> dict[str, object]:
-    print("measuring the demo", file=sys.stderr)
     run(["make", "setup"], purpose="Setting up the demo", cwd=CHECKOUT, env=os.environ)
     seconds = []
     for _ in range(DEMOS):

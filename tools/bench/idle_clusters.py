@@ -35,7 +35,6 @@ Size.objects.filter(pk="small").update(disk_mib=128)
 
 def measure_idle_clusters(stage: str = "dev", minutes: float = 2) -> list[dict[str, object]]:
     """Return the figures, as `tools/bench/engine_inside` takes them."""
-    print("measuring idle clusters", file=sys.stderr)
     os.environ["FLOWPLANE_ENGINE_MEMORY_MB"] = MEMORY_BUDGET_MB
     with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):
         machine = prepare_machine(home, chosen_ports())

@@ -15,15 +15,22 @@ from embedded.installing.engine import SOURCE
 from embedded.machine import prepare_machine
 from tools.bench.console_pages import measure_console
 from tools.bench.figures import temporary_home
+from tools.bench.support.parts import Parts
 
 
 def main() -> int:
     """Measure, and let the view's benchmark print one table of everything."""
     with temporary_home() as home:
         release = prepare_machine(home, chosen_ports()).binaries.engine
-    options = sys.argv[1:] or ["--more-figures", json.dumps(measure_console())]
+    parts = Parts()
+    options = sys.argv[1:]
+    if not options:
+        with parts.measuring("the console"):
+            options = ["--more-figures", json.dumps(measure_console())]
     command = [sys.executable, "-m", "benchmark.view", "--program", str(release / "flowplane-engine"), *options]
-    return subprocess.run(command, cwd=SOURCE, check=False).returncode
+    status = subprocess.run(command, cwd=SOURCE, check=False).returncode
+    parts.exit_if_failed()
+    return status
 
 
 if __name__ == "__main__":

@@ -32,8 +32,10 @@ from tools.bench.engine_inside.quota import measure_quota
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.engine_inside.scaling import CASES, measure_scaling
 from tools.bench.engine_inside.waiting import measure_hot_path, measure_large, measure_small
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
-IDLE_SECONDS = 5
+IDLE_SECONDS = sized(5, tiny=1)
 
 
 def measure_rates(node: RunningNode, options: Namespace) -> list[Figure]:
@@ -97,7 +99,7 @@ def _read_options() -> Namespace:
     parser = argparse.ArgumentParser(
         prog="python -m benchmark", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--seconds", type=float, default=5, help="how long each round of a load lasts")
+    parser.add_argument("--seconds", type=float, default=sized(5, tiny=0.5), help="how long each round of a load lasts")
     parser.add_argument("--program", help="the flowplane-engine of a release; without it, this source is measured")
     parser.add_argument("--more-figures", type=json.loads, default=[], help="JSON: rows that were measured elsewhere")
     parser.add_argument("--baseline", help="the flowplane-engine of an earlier release")
@@ -105,8 +107,12 @@ def _read_options() -> Namespace:
     parser.add_argument("--temporal", type=Path, help="the program of Temporal's command line")
     for name, known, what in (("--only", PARTS, "parts"), ("--cases", CASES, "cases of scaling")):
         parser.add_argument(name, type=partial(_choose, known), default=list(known), help=f"{what}: {', '.join(known)}")
-    parser.add_argument("--small", type=int, default=1_000_000, help="how many small instances wait (%(default)s)")
-    parser.add_argument("--large", type=int, default=200_000, help="how many of 5 kB wait (%(default)s)")
+    parser.add_argument(
+        "--small", type=int, default=sized(1_000_000, tiny=2000), help="how many small instances wait (%(default)s)"
+    )
+    parser.add_argument(
+        "--large", type=int, default=sized(200_000, tiny=500), help="how many of 5 kB wait (%(default)s)"
+    )
     parser.add_argument("--warm-up", type=int, default=WARM_UP_ORDERS, help="Camunda 7's first orders (%(default)s)")
     options = parser.parse_args()
     if not all(it > 0 for it in (options.seconds, options.small, options.large)):
@@ -132,13 +138,14 @@ def main() -> None:
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.")
     print(f"TLS, RS256 tokens and fsync are on. A load runs for {ROUNDS} rounds of {options.seconds:g} s.\n")
     figures: list[Figure] = []
+    parts = Parts()
     try:
         for part in options.only:
-            sys.stderr.write(f"measuring {part}\n")
-            with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
+            with parts.measuring(part), TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
                 figures += PARTS[part](RunningNode(program, Path(folder)), options)
     finally:
         print(table([*figures, *(Figure(**fields) for fields in options.more_figures)]))
+    parts.exit_if_failed()
 
 
 if __name__ == "__main__":

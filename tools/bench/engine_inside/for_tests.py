@@ -11,13 +11,14 @@ from flowplane_engine.pytest_plugin.driver import EngineDriver
 from flowplane_engine.pytest_plugin.process import running_engine
 
 from tools.bench.engine_inside.figures import Figure
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
     from tools.bench.engine_inside.running_node import RunningNode
 
-_STARTS = 5
+_STARTS = sized(5, tiny=1)
 
 
 def measure_test_engine(node: RunningNode, _: Namespace) -> list[Figure]:

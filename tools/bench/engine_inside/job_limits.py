@@ -25,6 +25,7 @@ from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.engine_inside.models import model
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.parts import Parts
 
 _CONCURRENT = 10
 _PER_SECOND = 30
@@ -173,14 +174,16 @@ def main() -> None:
     seconds = parser.parse_args().seconds
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n")
     figures = []
+    parts = Parts()
     with TemporaryDirectory(prefix="flowplane-benchmark-") as folder, asyncio.Runner() as runner:
         template = RunningNode([sys.executable, "-m", "flowplane_engine"], Path(folder))
-        for is_rate in (False, True):
-            with running_cluster(template, 3, 3, "--view", "no") as nodes:
+        for name, is_rate in (("concurrent jobs", False), ("jobs per second", True)):
+            with parts.measuring(name), running_cluster(template, 3, 3, "--view", "no") as nodes:
                 cases = Case(is_rate, 1), Case(is_rate, 3), Case(is_rate, 3, has_failover=True)
                 for number, case in enumerate(cases):
                     figures += measure(runner, nodes, f"work-{number}", case, seconds)
     print(table(figures))
+    parts.exit_if_failed()
 
 
 if __name__ == "__main__":

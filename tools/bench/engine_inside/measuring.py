@@ -10,13 +10,15 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from tools.bench.support.sizes import sized
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from tools.bench.engine_inside.running_node import RunningNode
 
-ROUNDS = 3
-PAIRS = 9
+ROUNDS = sized(3, tiny=1)
+PAIRS = sized(9, tiny=1)
 WARM_UP_SECONDS = 1
 # A release may need this many times the CPU and memory of the release before it.
 MAX_COST_RATIO = 1.03

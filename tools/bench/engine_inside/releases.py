@@ -21,6 +21,7 @@ from tools.bench.engine_inside.measuring import MAX_COST_RATIO, PAIRS, compare_c
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.engine_inside.view.beside_release import compare_views
+from tools.bench.support.parts import Parts
 
 CALLERS = 64
 # Each round ends with a wait for the monitor, which would hide a difference between short rounds.
@@ -111,19 +112,25 @@ def _back_up(node: RunningNode, number: int) -> None:
         raise RuntimeError(f"The backup has failed: {state}")
 
 
-def _compare_single_nodes(options: argparse.Namespace, folder: Path) -> list[Figure]:
-    figures = [compare_idle_memory(options.program, options.baseline, folder)]
+def _compare_single_nodes(options: argparse.Namespace, folder: Path, parts: Parts) -> list[Figure]:
+    figures = []
+    with parts.measuring("idle memory"):
+        figures.append(compare_idle_memory(options.program, options.baseline, folder))
     with (
+        parts.measuring("single nodes"),
         RunningNode([options.program], folder / "node") as node,
         RunningNode([options.baseline], folder / "baseline") as baseline,
     ):
         if not options.only:
             # The views are compared first, while they have no monitor.
-            figures += compare_views(node, baseline)
-            figures.append(compare_intake(node, baseline, options.events))
+            with parts.measuring("views"):
+                figures += compare_views(node, baseline)
+            with parts.measuring("intake"):
+                figures.append(compare_intake(node, baseline, options.events))
         figures.append(compare_orders(node, baseline, options.seconds))
     if not options.only:
-        figures.append(measure_backup(options.program, folder, options.events))
+        with parts.measuring("a backup"):
+            figures.append(measure_backup(options.program, folder, options.events))
     return figures
 
 
@@ -143,12 +150,15 @@ def main() -> None:
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n", flush=True)
     with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
         figures = []
+        parts = Parts()
         if options.only != "idle":
-            figures += _compare_single_nodes(options, Path(folder))
+            figures += _compare_single_nodes(options, Path(folder), parts)
         if options.only != "costs":
             template = RunningNode([options.program], Path(folder, "cluster"))
-            figures += compare_idle_clusters(template, RunningNode([options.baseline], Path(folder, "earlier")))
+            with parts.measuring("idle clusters"):
+                figures += compare_idle_clusters(template, RunningNode([options.baseline], Path(folder, "earlier")))
     print(table(figures))
+    parts.exit_if_failed()
 
 
 if __name__ == "__main__":

@@ -17,8 +17,10 @@ from tools.bench.engine_inside.view.large import measure_questions
 from tools.bench.engine_inside.view.performance import measure_performance
 from tools.bench.engine_inside.view.stalls import TUNING_SEEDS, evaluate
 from tools.bench.engine_inside.view.tasks import measure_tasks
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
-CASES = len(TUNING_SEEDS)
+CASES = sized(len(TUNING_SEEDS), tiny=len(FAMILIES))
 
 
 def measure_stalls(_program: list[str], _folder: Path) -> list[Figure]:
@@ -52,12 +54,13 @@ def main() -> None:
     program = [options.program] if options.program else [sys.executable, "-m", "flowplane_engine"]
     load = os.getloadavg()[0]
     figures: list[Figure] = []
+    parts = Parts()
     for part in options.only:
-        sys.stderr.write(f"measuring {part}\n")
-        with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
+        with parts.measuring(part), TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
             figures += PARTS[part](program, Path(folder))
     print(f"{os.cpu_count()} cores for everything; load average {load:.1f} at the start.\n")
     print(table([*figures, *(Figure(**fields) for fields in options.more_figures)]))
+    parts.exit_if_failed()
 
 
 if __name__ == "__main__":

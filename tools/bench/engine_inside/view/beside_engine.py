@@ -18,16 +18,17 @@ from tools.bench.engine_inside.measuring import run_round, workers
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.processes import cpu_seconds, memory_mb
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from tools.bench.engine_inside.measuring import Run
 
-PAIRS = 20
-ROUND_SECONDS = 3
+PAIRS = sized(20, tiny=2)
+ROUND_SECONDS = sized(3, tiny=1)
 RATE = 200
-AGE_SECONDS = 60
+AGE_SECONDS = sized(60, tiny=2)
 COST_LOAD = "--process", "order", "--callers", "16", "--rate", str(RATE), "--seconds", str(ROUND_SECONDS)
 # Student's t for 95 % and 19 degrees of freedom.
 _T = 2.093

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import json
 import statistics
-import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, ViewSettings
+from flowplane_engine.protocol.messages import LogRange, Progress, ViewSettings
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.support.times import HOUR, SECOND
 from flowplane_engine.view.app import View
-from flowplane_engine.view.dispatch import respond
 from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import measure_bytes, open_database, transaction
 
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.models import ORDER, model
+from tools.bench.engine_inside.view.asking import ask
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     import sqlite3
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.messages import Command, Response
 
 SAMPLE = 1000
-COPIES = 1000
+COPIES = sized(1000, tiny=2)
 OPEN_SHARE = 10
-REPEATS = 5
+REPEATS = sized(5, tiny=1)
 _START = 1_800_000_000_000
 _KEYS_OF_A_COPY = 100_000
 _KEY_COLUMNS = {"key", "instance", "parent", "scope", "owner"}
@@ -40,7 +40,7 @@ _LISTS = (
     "instances?state=completed&cursor={middle}",
     "instances?state=incident",
     "instances?element=stock",
-    "instances?variable=orderId=o-500-500",
+    f"instances?variable=orderId=o-{COPIES // 2}-500",
     "instances?variable=amount=99.5",
     "incidents",
     "jobs?type=notify",
@@ -54,7 +54,7 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
         _copy_sample(database)
         view = open_view(database, folder, now)
         stalls_ms, stuck_ms = _time(view, "stalls"), _time(view, "instances?state=stuck")
-        stuck = json.loads(respond(view, ClientRequest("GET", "stalls", b"", None)).body)["stuck_count"]
+        stuck = ask(view, "stalls").content["stuck_count"]
         pages = {path: _time(view, path.format(middle=f"{_START + SAMPLE * SECOND // 2}_0")) for path in _LISTS}
         megabytes = measure_bytes(database)[0] / 1e6
     slowest = max(pages, key=lambda path: pages[path])
@@ -121,11 +121,11 @@ def _time(view: View, target: str) -> float:
     for _ in range(REPEATS):
         # Time passes, so that no result is used again.
         view.follower.progress.now += 100 * SECOND
-        view.follower.as_of, started_at = view.follower.progress.now, time.perf_counter()
-        response = respond(view, ClientRequest("GET", target, b"", None))
-        milliseconds.append((time.perf_counter() - started_at) * 1000)
-        if response.detail or not json.loads(response.body)["items"]:
-            raise RuntimeError(f"{target} has found nothing. {response.detail}")
+        view.follower.as_of = view.follower.progress.now
+        answer = ask(view, target)
+        milliseconds.append(answer.wall_ms)
+        if not answer.content["items"]:
+            raise RuntimeError(f"{target} has found nothing.")
     return statistics.median(milliseconds)
 
 

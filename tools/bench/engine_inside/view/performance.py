@@ -8,31 +8,32 @@ import random
 import statistics
 import time
 from contextlib import ExitStack, closing
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.support.times import DAY, SECOND
-from flowplane_engine.view.dispatch import respond
 from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import open_database, transaction
 from flowplane_engine.view.performance.tracker import ProcessSettings
 
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.models import ORDER, model
+from tools.bench.engine_inside.view.asking import ask
 from tools.bench.engine_inside.view.large import open_view
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from flowplane_engine.view.app import View
 
-SIZES = (10_000, 1_000_000)
-ROUNDS = 7
-ORDERS_PER_SECOND = 200
+SIZES = sized((10_000, 1_000_000), tiny=(500, 1000))
+ROUNDS = sized(7, tiny=1)
+ORDERS_PER_SECOND = sized(200, tiny=10)
 # The view stores about once a second, and adds to its sums this often.
 _SUMMING_SECONDS = 10
+_TARGET = "processes/order/performance"
 _NOW = 1_800_000_000_000
 _ADD_ORDER = "INSERT INTO instances SELECT ?, key, 'order', ?, ?, ?, NULL, NULL, 0 FROM definitions"
 # A completed order spent a third of its time at each task. A running one is at the first.
@@ -108,7 +109,7 @@ def _measure_answers(folder: Path) -> list[Figure]:
         for size, view in views.items():
             Projection(view.database).store_batches([StoredBatch(_NOW, _deploy().take_events())], 1)
             durations = _add_orders(view, range(size), is_jam=False)
-            summary = _ask(view)["summary"]
+            summary = ask(view, _TARGET).content["summary"]
             if summary["completed_count"] != len(durations):
                 raise RuntimeError("The sums lack orders.")
             for name, share in (("median_ms", 0.5), ("p95_ms", 0.95)):
@@ -143,13 +144,9 @@ def _compare(views: dict[int, View], what: str, goal: float | None) -> Figure:
     times: dict[int, list[float]] = {size: [] for size in views}
     for _ in range(ROUNDS):
         for size, view in views.items():
-            started_at = time.process_time()
-            running = _ask(view)["summary"]["running_count"]
-            times[size].append(1000 * (time.process_time() - started_at))
+            answer = ask(view, _TARGET)
+            running = answer.content["summary"]["running_count"]
+            times[size].append(answer.cpu_ms)
     small, large = map(statistics.median, times.values())
     method = f"the view's answer: {large:.1f} ms with {running:,} running, against {small:.1f} ms; median of {ROUNDS}"
     return Figure(what, large / small, goal, "x", method)
-
-
-def _ask(view: View) -> Any:
-    return json.loads(respond(view, ClientRequest("GET", "processes/order/performance", b"", None)).body)

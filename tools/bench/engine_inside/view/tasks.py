@@ -4,22 +4,21 @@ from __future__ import annotations
 
 import json
 import statistics
-import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.tasks.task_access import name_digest
-from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.storage.records import StoredBatch
-from flowplane_engine.view.dispatch import respond
 from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import open_database
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
 
 from tools.bench.engine_inside.figures import Figure
+from tools.bench.engine_inside.view.asking import ask
 from tools.bench.engine_inside.view.large import open_view
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     import sqlite3
@@ -27,7 +26,10 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.app import View
 
-FEW, MANY, REPEATS, PAGE = 500, 50_000, 11, 50
+FEW = 500
+MANY = sized(50_000, tiny=1000)
+REPEATS = sized(11, tiny=1)
+PAGE = 50
 _START = 1_800_000_000_000
 _MODEL = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
   xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="approval" isExecutable="true">
@@ -47,9 +49,7 @@ def measure_tasks(_: list[str], folder: Path) -> list[Figure]:
         views = [open_view(it, folder, _fill(it, count)) for it, count in ((few, FEW), (many, MANY))]
         for inbox in Inbox:
             cases = {
-                f"{caller}, by {sort}": _time(
-                    views, ClientRequest("GET", f"tasks?list={inbox}&sort={sort}", b"", scopes)
-                )
+                f"{caller}, by {sort}": _time(views, f"tasks?list={inbox}&sort={sort}", scopes)
                 for caller, scopes in _CALLERS.items()
                 for sort in ("priority", "due", "newest")
             }
@@ -82,13 +82,12 @@ def _fill(database: sqlite3.Connection, count: int) -> int:
     return engine.state.now
 
 
-def _time(views: list[View], request: ClientRequest) -> list[float]:
+def _time(views: list[View], target: str, scopes: frozenset[str]) -> list[float]:
     """Ask the views alternately, so that a change of the machine's speed affects both."""
     milliseconds: dict[View, list[float]] = {view: [] for view in views}
     for view in views * REPEATS:
-        started_at = time.process_time()
-        response = respond(view, request)
-        milliseconds[view].append((time.process_time() - started_at) * 1000)
-        if response.detail or len(json.loads(response.body)["items"]) != PAGE:
-            raise RuntimeError(f"{request.target} has no full page. {response.detail}")
+        answer = ask(view, target, scopes)
+        milliseconds[view].append(answer.cpu_ms)
+        if len(answer.content["items"]) != PAGE:
+            raise RuntimeError(f"{target} has no full page.")
     return [statistics.median(it) for it in milliseconds.values()]
