@@ -44,6 +44,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     NAMESPACE,
     POD,
     STATEFUL_SET,
+    WORKLOAD_KINDS,
     kinds_in,
     meta,
     name_in,
@@ -236,6 +237,10 @@ class KubernetesBackend:
         workload = read_workload(self._api, desired.cluster_id)
         if workload.is_stopped:
             # Applying the StatefulSet would start the engine without the reconciler's checks for a start.
+            return
+        if workload.awaits_restart(desired):
+            kinds = [kind for kind in kinds_in(self._settings.values) if kind.name not in WORKLOAD_KINDS]
+            apply.prune(self._api, fenced, kinds, self._writer.apply_around_pods(desired, fenced, workload))
             return
         if workload.has_unrecorded_data(desired):
             # Every cluster gets here once, when it first serves. Any other drift is left to the next comparison.

@@ -155,13 +155,22 @@ class Observation:
     @property
     def is_steady(self) -> bool:
         """Whether the pods are ready and match the desired state, so that drift should be checked."""
-        return self._are_pods_current and all(pod.is_ready for pod in self._workload.staying_pods.values())
+        pods = self._workload.staying_pods.values()
+        return bool(pods) and all(pod.is_ready and pod.is_current(self._desired) for pod in pods)
 
     @property
     def is_late(self) -> bool:
-        """Whether the pods match the desired state but one is slow to become ready. An object may be missing."""
-        unready = (pod for pod in self._workload.staying_pods.values() if not pod.is_ready)
-        return self._are_pods_current and any(self._age(pod.raw) > LATE_SECONDS for pod in unready)
+        """Whether a pod is slow to become ready or to end, so that drift should be checked now and then.
+
+        A missing object may be the cause, and the other pods may wait for their restart for days. A resize ends by its
+        deadline instead, and the objects of its layout may not suit the running pods.
+        """
+        workload = self._workload
+        may_wait_long = self._desired.size.nodes > 1 and not self._desired.is_resizing
+        if not workload.staying_pods or (workload.awaits_restart(self._desired) and not may_wait_long):
+            return False
+        is_slow = any(not pod.is_ready and self._age(pod.raw) > LATE_SECONDS for pod in workload.staying_pods.values())
+        return is_slow or any(pod.is_stuck(self._objects.now) for pod in self._pods.values())
 
     @property
     def needs_warnings(self) -> bool:
@@ -188,24 +197,12 @@ class Observation:
         if not self._workload.staying_pods:
             return set()
         missing = set(self._expected_nodes) - self._pods.keys()
-        return {node_id for node_id in missing if self._is_current(self._template_of(node_id))}
+        return {node_id for node_id in missing if self._template_of(node_id).is_current(self._desired)}
 
     def _template_of(self, node_id: int) -> Pod:
         """Return the template of a node's cell, or of the first cell if its own has no StatefulSet."""
         own = self._workload.of_cell(cell_of(self._desired.size, node_id)).template
         return own if own.raw else self._workload.template
-
-    @property
-    def _are_pods_current(self) -> bool:
-        """Whether there are pods, and all were started with the desired configuration and data.
-
-        A repair writes the pod template. A change must not reach the template before the planner restarts a node.
-        """
-        pods = self._workload.staying_pods.values()
-        return bool(pods) and all(map(self._is_current, pods))
-
-    def _is_current(self, pod: Pod) -> bool:
-        return pod.digest == self._desired.digest and pod.has_data(self._desired.data)
 
     def _has_outdated_settings(self, pod: Pod) -> bool:
         misses_store = any(self._workload.template.store) and not any(pod.store)

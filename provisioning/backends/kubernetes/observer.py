@@ -35,6 +35,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     NAMESPACE,
     SECRET,
     SERVICE,
+    WORKLOAD_KINDS,
     Kind,
     Object,
     annotations_in,
@@ -150,8 +151,9 @@ class ClusterObserver:
         self.settings.require_image()
         workload = objects.workload
         inputs = workload.render_input(desired)
+        skipped = WORKLOAD_KINDS if workload.awaits_restart(desired) else frozenset()
         # The set of kinds does not depend on cluster-specific values.
-        kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs)}
+        kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs) if obj["kind"] not in skipped}
         extra = extra_metadata(self.settings.values, desired.cluster_id)
         is_annotated = extra["annotations"].items() <= annotations_in(objects.namespace).items()
         if fence.missing_labels(desired.cluster_id, objects.namespace, extra["labels"]):
@@ -170,14 +172,16 @@ class ClusterObserver:
         rendered = self.charts.render(inputs, ClusterSecrets(pair, document, shared, store_key))
         finalized = apply.finalize(rendered, workload, starts=workload.starts)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
-        wanted = (*copied, *map(without_version, finalized))
+        wanted = (*copied, *(without_version(obj) for obj in finalized if obj["kind"] not in skipped))
         admitted = admission.find_admitted(annotations_in(objects.namespace), wanted, live)
         if policy_drift := first_policy_difference(wanted, live):
             return policy_drift, True
         if not is_annotated:
             return _NAMESPACE_DRIFT, False
         drift = first_difference(wanted, live, admitted)
-        return (UNRECORDED_DATA_DRIFT if drift and workload.has_unrecorded_data(desired) else drift), False
+        if drift and not skipped and workload.has_unrecorded_data(desired):
+            return UNRECORDED_DATA_DRIFT, False
+        return drift, False
 
     def _list_owned(self, kind: Kind, namespace: str, desired: DesiredCluster) -> dict[Key, Object]:
         """Return this cluster's Flowplane-managed objects of a kind, without those that Kubernetes derived."""

@@ -139,6 +139,10 @@ class Workload:
         """The size of each claim that a former engine has left."""
         return tuple(size_mib(claim) for claim in self.claims if is_former_claim(claim))
 
+    def awaits_restart(self, desired: DesiredCluster) -> bool:
+        """Return whether a pod is outdated. A change must not reach the template before the planner restarts a node."""
+        return not all(pod.is_current(desired) for pod in self.staying_pods.values())
+
     def grows_to(self, desired: DesiredCluster) -> bool:
         """Return whether the desired size has more partitions or replicas than the pod template."""
         size, template = desired.size, self.template

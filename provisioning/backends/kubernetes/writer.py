@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from common.errors import Temporary
 from provisioning.backends.engine.tls import Authority
 from provisioning.backends.kubernetes import apply, copies, fence, reservation
-from provisioning.backends.kubernetes.charts import Charts
+from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.errors import ObjectChanged
 from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
@@ -19,6 +19,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     POD,
     SECRET,
     STATEFUL_SET,
+    WORKLOAD_KINDS,
     Object,
     name_in,
 )
@@ -64,11 +65,7 @@ class ClusterWriter:
         Raises:
             Permanent: the cluster secret is lost. All other objects have been applied.
         """
-        secrets = apply.ensure_secrets(self.api, fenced, desired, self.authority())
-        secrets = replace(secrets, store_key=self.store_access.prepare_apply(fenced, desired.release.version))
-        needs_secret = desired.size.nodes > 1
-        if needs_secret:
-            secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self.api, fenced, workload))
+        secrets = self._ensure_secrets(desired, fenced, workload)
         rendered = self.charts().render(workload.render_input(desired, replicas), secrets)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
         volumes = VolumeGrowth(self.api, desired, workload, rendered)
@@ -77,16 +74,43 @@ class ClusterWriter:
         finalized = (*copied, *apply.finalize(rendered, workload, starts=starts))
         if RESERVED in fenced.annotations:
             reservation.delete_placeholders(self.api, fenced)
-        if needs_secret and not secrets.cluster_secret:
-            others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
-            apply.apply_objects(self.api, fenced, others)
-            raise lost_secret_error()
+        self._require_cluster_secret(desired, fenced, secrets, finalized)
         if is_expanded:
             finalized = tuple(
                 volumes.renew_template(fenced, obj) if obj["kind"] == STATEFUL_SET.name else obj for obj in finalized
             )
         apply.apply_objects(self.api, fenced, finalized)
         return finalized
+
+    def apply_around_pods(
+        self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload
+    ) -> tuple[Object, ...]:
+        """Apply and return the objects other than `WORKLOAD_KINDS`. Raises like `apply_all`."""
+        secrets = self._ensure_secrets(desired, fenced, workload)
+        rendered = self.charts().render(workload.render_input(desired), secrets)
+        copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
+        copies.delete_retyped(self.api, desired.cluster_id, copied)
+        others = (obj for obj in rendered if obj["kind"] not in WORKLOAD_KINDS)
+        finalized = (*copied, *apply.finalize(others, workload, starts=workload.starts))
+        self._require_cluster_secret(desired, fenced, secrets, finalized)
+        apply.apply_objects(self.api, fenced, finalized)
+        return finalized
+
+    def _ensure_secrets(self, desired: DesiredCluster, fenced: FencedNamespace, workload: Workload) -> ClusterSecrets:
+        secrets = apply.ensure_secrets(self.api, fenced, desired, self.authority())
+        secrets = replace(secrets, store_key=self.store_access.prepare_apply(fenced, desired.release.version))
+        if desired.size.nodes > 1:
+            secrets = replace(secrets, cluster_secret=ensure_cluster_secret(self.api, fenced, workload))
+        return secrets
+
+    def _require_cluster_secret(
+        self, desired: DesiredCluster, fenced: FencedNamespace, secrets: ClusterSecrets, finalized: Iterable[Object]
+    ) -> None:
+        """If the cluster secret is lost, apply the other objects and raise."""
+        if desired.size.nodes > 1 and not secrets.cluster_secret:
+            others = (obj for obj in finalized if key_of(obj) != (SECRET.name, CLUSTER_SECRET))
+            apply.apply_objects(self.api, fenced, others)
+            raise lost_secret_error()
 
     def stop_cell(self, fenced: FencedNamespace, cell: Workload) -> None:
         """Stop all pods of a cell, and keep their volumes."""

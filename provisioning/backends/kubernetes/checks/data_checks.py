@@ -71,7 +71,7 @@ def is_rolling_stop(desired: DesiredCluster, workload: Workload, node_ids: froze
         return True
     if not all(pod.has_data(desired.data) for pod in workload.awaited_pods.values()):
         return False
-    if staying.keys() - node_ids and all(pod.digest == desired.digest for pod in staying.values()):
+    if staying.keys() - node_ids and not workload.awaits_restart(desired):
         # Nothing changes, as in the restart of a hung node, so the replacements can run beside the others.
         return True
     is_minority = len(staying.keys() & node_ids) <= desired.size.replication_factor // 2

@@ -57,6 +57,8 @@ OWNED = (SERVICE_ACCOUNT, QUOTA, LIMITS, NETWORK_POLICY, SECRET, CONFIG_MAP, SER
 # Any added field changes what a policy object means: a narrower pod selector leaves other pods unprotected. These kinds
 # are therefore compared in full and replaced.
 POLICY_KINDS = frozenset({QUOTA.name, LIMITS.name, NETWORK_POLICY.name, DISRUPTION_BUDGET.name})
+# The kinds that change together with the pods. A repair leaves them alone while a restart is pending.
+WORKLOAD_KINDS = frozenset({STATEFUL_SET.name, QUOTA.name, LIMITS.name})
 # The kinds that a region's values can enable.
 OPTIONAL = (INGRESS, TLS_ROUTE, SERVICE_MONITOR)
 # Only replicated clusters have a budget. It comes first, so that none of their pods runs without it.

@@ -21,7 +21,7 @@ from provisioning.backends.kubernetes.objects.names import (
     TIMELINE,
 )
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredData
+from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster, DesiredData
 
 _IMAGE_REASONS = frozenset({"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"})
 # A scheduler message that contains one of these is about the volume.
@@ -70,6 +70,10 @@ class Pod:
             str(data.timeline),
             restore_from(data),
         )
+
+    def is_current(self, desired: DesiredCluster) -> bool:
+        """Return whether the pod was started with the desired configuration and data."""
+        return self.digest == desired.digest and self.has_data(desired.data)
 
     @property
     def requires_data(self) -> bool:
