@@ -4,9 +4,12 @@ import json
 from dataclasses import replace
 
 import pytest
+from django.db.models.functions import Now
 
 from billing.models import UsageSpan
 from provisioning import services
+from provisioning.domain.enums import StepKind
+from provisioning.models import Cluster
 from tests.provisioning.backends.contract_harnesses import new_cluster, reconcile_fully, suspend
 from tests.provisioning.backends.faults.customers import SLUG, Customers, reconciliations
 from tests.provisioning.backends.faults.region import DirectRegion
@@ -119,6 +122,39 @@ def test_the_node_restarts_only_once_its_volume_has_grown(customer, cluster, nam
 
     assert customer.view(operation).state == "succeeded"
     assert billed_sizes(cluster) == {"small", "small-plus"}
+
+
+def pass_deadline(cluster):
+    cluster.operations.exclude(deadline_at=None).update(deadline_at=Now())
+    Cluster.objects.filter(pk=cluster.pk).exclude(rollout_deadline=None).update(rollout_deadline=Now())
+
+
+def test_an_expansion_that_never_ends_fails_by_the_deadline(customer, cluster, namespace):
+    before = pod_uid(namespace)
+    operation = resize(customer, cluster)
+    await_message(cluster)
+
+    pass_deadline(cluster)
+    customer.run(cluster)
+
+    assert WAITING in customer.view(operation).error_message
+    assert cluster.size_id == "small"
+    assert billed_sizes(cluster) == {"small"}
+    assert pod_uid(namespace) == before
+
+
+def test_a_file_system_that_does_not_grow_at_the_restart_is_rolled_back(customer, cluster, namespace):
+    operation = resize(customer, cluster)
+    await_message(cluster)
+    report(namespace, conditions=[{"type": "FileSystemResizePending", "status": "True"}])
+    next(it for it in reconciliations(cluster) if it.action.step is StepKind.AWAIT_HEALTHY and WAITING in it.waits_for)
+
+    pass_deadline(cluster)
+    customer.run(cluster)
+
+    assert customer.view(operation).error_code == "resize_failed"
+    assert billed_sizes(cluster) == {"small"}
+    assert namespace.get("pod/engine-0")["spec"]["containers"][0]["resources"]["limits"]["memory"] == "640Mi"
 
 
 def test_an_infeasible_expansion_is_rolled_back(customer, cluster, namespace):
