@@ -190,13 +190,16 @@ def _list_unstartable_nodes(known: Reconciliation) -> list[int]:
     """Return the nodes for which a restore waits in vain. Restored data needs all nodes before it is served."""
     if not known.is_rollout or known.desired.requires_data:
         return []
-    others_wait = bool(known.health.list_nodes(NodeState.WAITING))
-    return [
-        node.node_id
-        for node in known.health.nodes
-        if node.state is NodeState.UNREACHABLE
-        or (others_wait and not node.run and node.silent_seconds >= MAX_LAUNCH_SECONDS)
-    ]
+    health = known.health
+    node_ids = list(health.list_nodes(NodeState.UNREACHABLE))
+    if health.list_nodes(NodeState.WAITING):
+        node_ids += [
+            node.node_id for node in health.nodes if not node.run and node.silent_seconds >= MAX_LAUNCH_SECONDS
+        ]
+        if known.attempts.failures >= MAX_ROLLOUT_STARTS:
+            # The region keeps refusing to start these.
+            node_ids += [node_id for node_id in known.desired.node_ids if not known.observed.node(node_id).running]
+    return node_ids
 
 
 def maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
@@ -319,10 +322,9 @@ def _start_refusal(action: StartEngine, known: Reconciliation) -> ControlPlaneEr
 def _counts_starts(known: Reconciliation) -> bool:
     """Return whether failed starts end the change. They do not if it may succeed without the node that fails."""
     health = known.health
-    if known.is_rollout:
-        may_succeed = health.serves
-    else:
-        may_succeed = bool(health.down_nodes) and set(health.list_nodes(NodeState.FAULTY)) <= set(health.down_nodes)
+    were_down = bool(health.down_nodes) and set(health.list_nodes(NodeState.FAULTY)) <= set(health.down_nodes)
+    # Restored data needs all nodes until it is served.
+    may_succeed = health.serves or (were_down and not known.is_rollout)
     return known.attempts.rollout_deadline is not None and not (known.desired.succeeds_with_majority and may_succeed)
 
 

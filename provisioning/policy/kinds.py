@@ -133,7 +133,7 @@ KINDS: dict[OperationKind, Declaration] = {
         steps={StepKind.DELIVER_REVOCATION: _SHORT, **_RESTART},
         is_reversible=False,
         how_to_undo="Revoked tokens stay invalid.",
-        pause_notice="Restarting: this cluster’s tokens are being revoked.",
+        pause_notice="Restarting: this cluster’s tokens are being revoked.",  # only an engine before 1.9.0 restarts
     ),
     OperationKind.RESTART: Declaration(
         title="Restart",

@@ -7,6 +7,7 @@ import random
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
+from provisioning.domain.health import RESIZE_WITHOUT_NODE
 from provisioning.domain.operator_notes import DISK_TEXT, STORE_TEXT, with_note, without_notes, word_error
 from provisioning.domain.placement import format_minute
 from provisioning.domain.spec import ObservedCluster, ReleaseState
@@ -183,11 +184,18 @@ def _failed_resize(
             "A cluster cannot go back to one node once its nodes have joined.",
             without_notes(cause),
         )
+    way_out = ""
+    if (
+        inputs.situation.operation is OperationKind.RESIZE
+        and inputs.desired.gains_room
+        and inputs.assess(observed).missing_nodes
+    ):
+        way_out = f" {RESIZE_WITHOUT_NODE}"
     return ReconcileResult(
         observed,
         action,
         error_code=error.code,
-        error_message=f"{cause} {outcome}.",
+        error_message=f"{cause} {outcome}.{way_out}",
         is_rolled_back=inputs.situation.operation is OperationKind.RESIZE,
         reverts_size=True,
         due_in_seconds=0.0,

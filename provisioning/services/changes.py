@@ -185,7 +185,7 @@ def _make_way(row: Cluster, kind: OperationKind, warning: str) -> None:
             superseded |= Q(kind=OperationKind.MOVE, move__switched_at=None)
     else:
         # No change takes a revocation back.
-        superseded = ~Q(kind=OperationKind.REVOKE_ACCESS)
+        superseded = ~Q(kind=OperationKind.REVOKE_ACCESS, state__in=OPEN_STATES)
     if declared.steps:
         message = f"Superseded by a later change ({label_of(kind).lower()}). {warning}".rstrip()
         supersede_operations(row, error_code="superseded", message=message, only=superseded)

@@ -41,14 +41,17 @@ from tenants.actor import SYSTEM
 def write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: ReconcileResult) -> Operation | None:
     """Derive the step states from the planner's next action. States are not accumulated, so repeating this is safe."""
     operation = Operation.objects.select_for_update().get(pk=operation_id)
-    if operation.state not in OPEN_STATES or operation.spec_generation != inputs.row.spec_generation:
+    is_side = operation.kind in SIDE_KINDS
+    # A rename raises the generation without fencing this worker. A change succeeds only with the latest generation.
+    is_outdated = operation.spec_generation != inputs.row.spec_generation and not is_side and not result.has_failed
+    if operation.state not in OPEN_STATES or is_outdated:
         return None
     if result.is_settled:
         result = ReconcileResult(result.observed, None)
     elif result.late_message:
         result = replace(result, error_code=DeadlineMissed.code, error_message=result.late_message)
     steps = _steps_of(operation, result)
-    is_side_done = operation.kind in SIDE_KINDS and result.is_complete
+    is_side_done = is_side and result.is_complete
     current = len(steps) if is_side_done else _current_position(steps, inputs, result)
     for index, step in enumerate(steps):
         before = _progress_of(step)

@@ -69,9 +69,9 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     with transaction.atomic():
         _write_observed(inputs, result)
         for side_operation, side_result in result.side_results.items():
-            is_recorded = write_progress(side_operation.pk, inputs, side_result) is not None
-            if is_recorded and side_operation.kind == OperationKind.BACK_UP:
+            if side_operation.kind == OperationKind.BACK_UP:
                 _write_backup(inputs, side_result)
+            write_progress(side_operation.pk, inputs, side_result)
         if inputs.desired_by_change.backup is not None:
             _write_backup(inputs, result)
         if has_caught_up:

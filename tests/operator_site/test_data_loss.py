@@ -12,6 +12,7 @@ from provisioning import selectors, services
 from provisioning.domain.data_loss import DataLoss
 from provisioning.models import Cluster, Release
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
+from provisioning.services.cluster.clusters import restart_cluster
 from tenants import mail
 from tenants.admin.display import page_of
 from tenants.models import OutgoingMail
@@ -85,7 +86,7 @@ def test_a_later_loss_needs_a_new_decision(alice, cluster, region, lose, end):
     if end == "disks came back":
         region.clusters[cluster.pk].data_loss = None
     if end == "superseded":
-        services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+        restart_cluster(actor=alice.actor, cluster_id=cluster.pk)
     reconcile_now(cluster)
 
     lose()

@@ -47,13 +47,13 @@ MESSAGES = {
     "provisioning/backends/engine/stores/store.py": {"cleanup", "removing"},
     "provisioning/backends/engine/tls.py": {"authority"},
     # Any other error of a backend is recorded in the cluster's conditions and in its operation.
-    "provisioning/reconciler/deadlines.py": {"deadline"},
     "provisioning/backends/": {"stalled", "failing", "operations"},
     "provisioning/conditions.py": {"archive", "revocation"},
     "provisioning/domain/data_loss.py": {"data_loss"},
     "provisioning/errors.py": {"held", "stalled"},
     "provisioning/monitoring/": {"held"},
     "provisioning/policy/": {"held", "stalled"},
+    "provisioning/reconciler/deadlines.py": {"deadline"},
     "provisioning/reconciler/results.py": {"stalled"},
     "provisioning/services/access.py": {"authority"},
     # These answer one request to a view, of which nothing is stored.

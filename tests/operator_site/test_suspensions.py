@@ -16,7 +16,7 @@ from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.services import accept_invitation
 from tests.billing.budget_rows import make_calendar
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_credential, make_invitation, make_membership, make_person
 from tests.operator_site.operators import act
 from tests.provisioning.helpers import create_backup, expect_error, reconcile_now, reloaded
@@ -94,21 +94,17 @@ def test_a_suspended_cluster_keeps_its_backups_and_archive(alice, api, orders):
 
 
 @pytest.mark.parametrize("is_committed", [False, True])
-def test_a_revocation_cancels_an_upgrade_or_can_be_repeated_after_it(alice, orders, region, runs, is_committed):
+def test_a_revocation_succeeds_beside_an_upgrade(alice, orders, region, runs, is_committed):
     revoke = partial(act, "credential_revoke", make_credential(alice, audience_id=orders.pk).credential)
     services.upgrade_cluster(actor=alice.actor, cluster_id=orders.pk, release=LATER_RELEASE)
     for _ in range(10):
         reconcile_now(orders, times=int(region.clusters[orders.pk].starts < 2))
     if is_committed:
         services.commit_rollout(reloaded(orders))
-        assert "repeat this revocation" in revoke().notes[0]
-        assert runs(orders)
-    else:
-        assert "rolled back" in revoke(is_dry_run=True).notes[0]
     revoke()
     assert runs(orders)
     assert orders.operations.get(kind="revoke_access").state == "succeeded"
-    assert region.clusters[orders.pk].nodes[0].release == (LATER_RELEASE if is_committed else CURRENT_RELEASE)
+    assert region.clusters[orders.pk].nodes[0].release == LATER_RELEASE
 
 
 @pytest.mark.parametrize("key", ["release", "data_epoch"])

@@ -68,8 +68,9 @@ def test_backup_does_not_supersede_another_operation(api: Api, alice: Person, he
     assert client.get(f"/api/v1/operations/{first['id']}").json()["state"] == "pending"
     cancelled = client.post(f"/api/v1/operations/{first['id']}/cancel").json()
     assert (cancelled["id"], cancelled["state"]) == (first["id"], "cancelled")
-    client.post(f"{url}/resize", {"plan_type": "small-plus"}, format="json")
-    assert "resize" in client.post(f"{url}/backups").json()["detail"]
+    resize = client.post(f"{url}/resize", {"plan_type": "small-plus"}, format="json").json()
+    assert client.post(f"{url}/backups").status_code == 202
+    assert client.get(f"/api/v1/operations/{resize['id']}").json()["state"] == "pending"
 
 
 def test_backups_of_deleted_clusters_are_listed(api: Api, alice: Person, backup: Backup) -> None:

@@ -19,7 +19,7 @@ from provisioning.domain.spec import (
     ReleaseState,
     TaskState,
 )
-from provisioning.errors import RegionUnreachable
+from provisioning.errors import PortTaken, RegionUnreachable
 from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.simulation.engines import TRANSFER_SECONDS, Engine, Node, NodeFault
@@ -50,7 +50,7 @@ class SimulatedRegion(FakeRegion):
     def break_node(self, cluster_id, node_id, fault):
         """Give a node a fault, or with None let it crash once."""
         node = self.engines[cluster_id].nodes[node_id]
-        if fault in (None, NodeFault.CRASH_LOOP) and node.is_running:
+        if fault in (None, NodeFault.CRASH_LOOP, NodeFault.START_REFUSED) and node.is_running:
             node.exit(has_crashed=True)
         if fault is not NodeFault.HUNG or node.is_running:
             node.fault = fault
@@ -153,8 +153,10 @@ class SimulatedRegion(FakeRegion):
         engine.work.setdefault(desired.data.timeline, set(self.backups.get(desired.data.source, ())))
         for node_id in nodes:
             node = engine.nodes.setdefault(node_id, Node(desired, desired.size.disk_mib))
-            if not node.is_running:
+            if not node.is_running and node.fault is not NodeFault.START_REFUSED:
                 self._start_node(engine, node, desired)
+        if any(engine.nodes[node_id].fault is NodeFault.START_REFUSED for node_id in nodes):
+            raise PortTaken("A node's port is in use.")
 
     def _start_node(self, engine, node, desired):
         before, after = (node.release, node.timeline), (desired.release.version, desired.data.timeline)

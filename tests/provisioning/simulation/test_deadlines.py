@@ -87,7 +87,9 @@ def test_a_waiting_upgrade_yields_to_a_cure(world, fault, cure):
     assert world.row.release_id == CURRENT_RELEASE
 
 
-@pytest.mark.parametrize("fault", [NodeFault.LOST_MACHINE, NodeFault.CANNOT_START, NodeFault.CRASH_LOOP])
+@pytest.mark.parametrize(
+    "fault", [NodeFault.LOST_MACHINE, NodeFault.CANNOT_START, NodeFault.START_REFUSED, NodeFault.CRASH_LOOP]
+)
 def test_a_restore_that_loses_a_node_during_its_stop_serves_again_within_three_minutes(world, fault):
     restore = start_cluster(world, "three").send("restore_backup")
     world.run(60, until=lambda: world.outages)

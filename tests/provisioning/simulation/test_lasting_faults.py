@@ -9,7 +9,7 @@ from tests.provisioning.simulation.engines import NodeFault
 from tests.provisioning.simulation.histories import start_cluster
 from tests.provisioning.simulation.world import HOUR
 
-NODE_DOWN = [NodeFault.LOST_MACHINE, NodeFault.CANNOT_START, NodeFault.CRASH_LOOP, NodeFault.CUT_OFF]
+NODE_DOWN = [fault for fault in NodeFault if fault is not NodeFault.HUNG]
 
 
 def start_with_fault(world, fault, shape="three"):
@@ -121,3 +121,13 @@ def test_an_engine_that_cannot_be_told_restarts_for_a_revocation(world):
     assert operation.state == "succeeded"
     assert not world.engine.nodes[1].accepts(1, 0)
     assert not world.engine.nodes[2].accepts(1, 0)
+
+
+def test_a_resize_that_did_not_bring_the_node_back_names_the_way_out(world):
+    judge = start_with_fault(world, NodeFault.CRASH_LOOP)
+
+    operation = judge.send_at_rest("resize")
+
+    assert operation.state == "failed"
+    assert judge.follow_advice(operation.error_message)
+    assert world.row.size_id == "three-7"

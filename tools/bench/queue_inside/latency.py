@@ -9,9 +9,9 @@ from uuid import UUID, uuid4
 
 from django.db import transaction
 
-from provisioning import services
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.models import Operation
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.factories import Person
 from tools.bench.baselines import queue_peers
 from tools.bench.queue_inside.processes import IDLE_SECONDS, Workers, await_value, wait_until
@@ -59,7 +59,7 @@ def latency(probes: int) -> None:
         called = time.time()
         with transaction.atomic():
             transaction.on_commit(lambda: committed.append(time.time()))  # the first hook: the message comes after it
-            services.revoke_access(actor=person.actor, cluster_id=cluster_id)
+            restart_cluster(actor=person.actor, cluster_id=cluster_id)
         started = await_value(redis, started_key(cluster_id))
         latencies.from_call.append((started - called) * 1000)
         latencies.from_commit.append((started - committed[0]) * 1000)

@@ -12,6 +12,7 @@ from billing.models import Plan, Subscription
 from provisioning import services
 from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Region
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.factories import Person, make_person
 from tools.bench.baselines import queue_peers
 from tools.bench.queue_region import (
@@ -43,7 +44,7 @@ def create_cluster(person: Person, region: str) -> UUID:
 
 def request_change(person: Person, cluster_id: UUID) -> None:
     with transaction.atomic():
-        services.revoke_access(actor=person.actor, cluster_id=cluster_id)
+        restart_cluster(actor=person.actor, cluster_id=cluster_id)
 
 
 def is_open() -> bool:
