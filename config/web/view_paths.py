@@ -1,7 +1,7 @@
 """The paths below a cluster's `view/`, in the console and the REST API. They and their queries are workflow state.
 
-So is any path below a cluster that no route has, and the query of the console's finder, into which people type the
-names of processes.
+So is any path below a cluster that no route has, and the queries of the console's finder and the manual's search,
+into which people type the names of processes.
 
 There, logs have no path or error message, sign-in remembers the page only in the browser, and responses are neither
 cached nor named in a referrer.
@@ -23,7 +23,7 @@ from django.urls import is_valid_path
 _VIEW = re.compile(r"/clusters/+([^/]*)/+view\b")
 # Also a misspelt word before a cluster's id, and an engine's own paths, which a client may send here by mistake.
 _BELOW_CLUSTER = re.compile(r"/clusters?/.|[0-9a-f]{4}-[0-9a-f]{12}.|/v2/|/view/", re.IGNORECASE | re.DOTALL)
-_FINDERS = ("/find", "/api/v1/find")
+_FINDERS = ("/find", "/api/v1/find", "/manual/search")
 _RETURN_PAGE = "after-sign-in"
 _RETURN_COOKIE = "return_to"
 _RETURN_SECONDS = 900

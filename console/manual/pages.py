@@ -36,11 +36,12 @@ def find_linked_files(root: Path) -> set[str]:
 
 
 def read_contents(root: Path) -> dict[str, list[tuple[str, str]]]:
-    """Return the index's sections, each with the titles and names of its pages."""
+    """Return the index's sections that list pages, each with the titles and names of its pages."""
     _introduction, *sections = (root / INDEX).read_text("utf-8").split("\n## ")
     return {
         section.partition("\n")[0]: [
             (title, resolve(INDEX, path)) for title, path in re.findall(r"^- \[(.+?)\]\((.+?)\)", section, re.MULTILINE)
         ]
         for section in sections
+        if "\n- [" in section
     }

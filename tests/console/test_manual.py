@@ -7,7 +7,10 @@ import pytest
 from django.test import Client
 
 from console import urls
+from console.manual.pages import ROOT
+from console.manual.sections import split_sections
 from console.manual.topics import TOPICS, help_url
+from tests.released.commits import RELEASED_COMMITS
 
 URL_NAMES = {pattern.name for pattern in urls.urlpatterns}
 
@@ -46,3 +49,29 @@ def test_help_leads_to_the_topic_and_sends_no_referrer(browser, alice):
 @pytest.mark.parametrize("name", ["manage.py", "docs/../manage.py", "charts/flowplane/values.yaml", "docs", "%00"])
 def test_no_other_file_is_served(client, db, name):
     assert client.get(f"/manual/{name}").status_code == 404
+
+
+def test_a_page_lists_its_sections(client):
+    page = client.get("/manual/docs/run/tasks.md").text
+
+    assert '<a href="#finding-a-task">Finding a task</a>' in page
+    assert '<h2 id="finding-a-task">' in page
+
+
+def test_a_repeated_heading_has_its_own_anchor():
+    sections = split_sections("# Changes\n## Fixed\n## Fixed\n")
+
+    assert [section.anchor for section in sections] == ["changes", "fixed", "fixed-1"]
+
+
+def test_a_comment_in_an_example_is_no_heading():
+    sections = split_sections("# Install\n```sh\n# As root\n```\n")
+
+    assert [section.heading for section in sections] == ["Install"]
+
+
+@pytest.mark.parametrize("version", RELEASED_COMMITS)
+def test_the_changelog_dates_each_release(version):
+    sections = {section.heading: section for section in split_sections((ROOT / "CHANGELOG.md").read_text())}
+
+    assert re.search(r"Released on \d{4}-\d\d-\d\d\.", sections[version].paragraphs[0])
