@@ -274,7 +274,7 @@ class Engine:
             case requests.Subscribe():
                 self._messages.subscribe(request)
             case requests.Unsubscribe():
-                self._messages.unsubscribe(request.key, request.name, request.correlation_key)
+                self._messages.take_unsubscription(request)
             case requests.DeliverMessage():
                 self._messages.take_delivery(request)
             case requests.ReturnMessage():

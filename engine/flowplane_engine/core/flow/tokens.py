@@ -135,7 +135,7 @@ class Tokens:
 
     def _unsubscribe(self, wait: Wait) -> None:
         if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
-            self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
+            self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key, self.state.received[home]))
 
     def write(
         self, scope_key: int, variables: bytes, source: int = FROM_INPUT, types: dict[str, str] | None = None

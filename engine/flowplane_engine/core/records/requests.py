@@ -36,6 +36,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
         is_once: the first message ends the wait.
         opened_at: when the wait began; 0 in a cluster of one cell.
         instances: the waiting instance and its top-level one, for an erasure; empty in a cluster of one cell.
+        competing_names: the other messages with this correlation key to which the instance subscribes next.
     """
 
     key: int
@@ -45,14 +46,20 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
     is_once: bool
     opened_at: int = 0
     instances: tuple[int, ...] = ()
+    competing_names: tuple[str, ...] = ()
 
 
-class Unsubscribe(_Request, tag=3):
-    """The instance no longer waits."""
+class Unsubscribe(_Request, tag=3, omit_defaults=True):
+    """The instance no longer waits.
+
+    Attributes:
+        received: the number of the receiver's last request that the sender has got; 0 before release 1.9.0.
+    """
 
     key: int
     name: str
     correlation_key: str
+    received: int = 0
 
 
 class DeliverMessage(_Request, tag=4):

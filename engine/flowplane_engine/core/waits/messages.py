@@ -2,16 +2,22 @@
 
 A message belongs to the partition of its correlation key. An instance on another partition subscribes there, and gets
 the message by a request. If it has moved on meanwhile, it returns the message for another instance.
+
+A message that could overtake an older one makes a round trip first: it is sent to no subscription, so the other
+partition returns it. Requests keep their order, so it comes back after the older message, if that returns, and after
+the instance's other subscriptions. The outboxes hold it meanwhile, so any later leader of any release continues.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from itertools import islice
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.core.flow.command_limits import find_excess
 from flowplane_engine.core.flow.tracing import clean_traceparent
-from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.partitioning import PARTITION_SHIFT, partition_of_key
 from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, MessageReceipt
 from flowplane_engine.core.records.events import (
     ElementEntered,
@@ -23,13 +29,14 @@ from flowplane_engine.core.records.events import (
     RemoteUnsubscribed,
     WaitEnded,
 )
-from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage, Subscribe
+from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage, Subscribe, Unsubscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.tables.message_buffer import Message
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
 from flowplane_engine.core.waits.delayed import find_delayed_start, may_be_needed
 from flowplane_engine.core.waits.message_quota import check_message
+from flowplane_engine.core.waits.open_deliveries import OpenDeliveries, OpenDelivery, identify_sequence
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -43,6 +50,8 @@ if TYPE_CHECKING:
 
 # A message that is not kept is offered to this many instances of a process on other partitions, until one takes it.
 MAX_REMOTE_CANDIDATES = 1000
+# A new subscription is compared with this many of the next ones. This bounds the cost of opening thousands at once.
+_MAX_COMPETITORS = 50
 
 
 class Correlation(NamedTuple):
@@ -61,6 +70,7 @@ class MessageBroker:
         self._state = tokens.state
         self._catcher = catcher
         self.backlogs = Backlogs(tokens)
+        self._open_deliveries: defaultdict[int, OpenDeliveries] = defaultdict(OpenDeliveries)
 
     def publish(
         self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str, traceparent: str
@@ -190,7 +200,7 @@ class MessageBroker:
         self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent))
         return self._state.messages[key]
 
-    def _offer(self, message: Message, processes: set[str]) -> list[int]:
+    def _offer(self, message: Message, processes: set[str], *, is_returned: bool = False) -> list[int]:
         """Give a message to a waiting instance of each of these processes, or else start one with it.
 
         Return the keys of the process instances of this partition that got it, beginning with those that it started.
@@ -212,7 +222,7 @@ class MessageBroker:
                     break
         for process_id, remote in state.remote_subscriptions.by_process(topic).items():
             if process_id in processes:
-                self._send(message, next(iter(remote.values())))
+                self._send(message, next(iter(remote.values())), is_returned=is_returned)
         for process_id, start in list(state.message_starts.get(message.name, {}).items()):
             if process_id in processes:
                 started_keys += self._start_instance(message, start)
@@ -255,7 +265,11 @@ class MessageBroker:
                 self._subscribe_at(home, subscription)
                 continue
             if subscription.key in self._state.waits:
-                self._correlate_buffered(subscription, portion)
+                first = self._choose_first(subscription)
+                if first is not subscription:
+                    tokens.new_subscriptions.remove(first)
+                    tokens.new_subscriptions.appendleft(subscription)
+                self._correlate_buffered(first, portion)
             if tokens.steps:
                 # These steps may end other subscriptions, which must not use up a message then.
                 return
@@ -270,6 +284,29 @@ class MessageBroker:
                     oldest.append(message)
             if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
                 self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
+
+    def _list_competitors(self, subscription: MessageSubscription) -> list[MessageSubscription]:
+        """Return the instance's further new subscriptions to other messages with the same correlation key."""
+        return [
+            other
+            for other in islice(self._tokens.new_subscriptions, _MAX_COMPETITORS)
+            if other.correlation_key == subscription.correlation_key
+            and other.name != subscription.name
+            and other.key in self._state.waits
+            and other.owner.process_instance is subscription.owner.process_instance
+        ]
+
+    def _choose_first(self, subscription: MessageSubscription) -> MessageSubscription:
+        """Return a new subscription, or the competitor that has an older buffered message."""
+        competitors = self._list_competitors(subscription)
+        if not competitors or self._find_oldest_key(subscription, subscription.name) == inf:
+            return subscription
+        return min(subscription, *competitors, key=lambda it: self._find_oldest_key(it, it.name))
+
+    def _find_oldest_key(self, subscription: MessageSubscription | Subscribe, name: str) -> float:
+        """Return the key of the next message with a name for a subscription's instance, or infinity."""
+        buffered = self._state.list_buffered(subscription.process_id, (name, subscription.correlation_key))
+        return next((message.key for message in buffered), inf)
 
     def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
         for message in self._buffered_for(subscription, portion, after):
@@ -313,6 +350,9 @@ class MessageBroker:
     def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
         if wait.key in self._state.waits:
             request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
+            if self._tokens.new_subscriptions:
+                request.competing_names = tuple(sorted({other.name for other in self._list_competitors(wait)}))
+                self._tokens.written_bytes += sum(map(len, request.competing_names))
             if self._tokens.cells.has_other_cells:
                 request.opened_at = self._state.now
                 request.instances = wait.owner.process_instance.key, wait.owner.root.key
@@ -335,20 +375,56 @@ class MessageBroker:
             if self._send(message, subscription) and subscription.is_once:
                 break
 
+    def take_unsubscription(self, request: Unsubscribe) -> None:
+        """End a subscription, and note which messages its partition can no longer return."""
+        self._open_deliveries[partition_of_key(request.key)].close_through(request.received)
+        self.unsubscribe(request.key, request.name, request.correlation_key)
+
     def unsubscribe(self, key: int, name: str, correlation_key: str) -> None:
         """Remove the subscription of an instance on another partition, if it is still here."""
         self._state.pages.load_remote((name, correlation_key))
         if key in self._state.remote_subscriptions.get((name, correlation_key), ()):
             self._tokens.emit(RemoteUnsubscribed(key, name, correlation_key))
 
-    def _send(self, message: Message, subscription: Subscribe) -> bool:
-        key = subscription.key
+    def _send(self, message: Message, subscription: Subscribe, *, is_returned: bool = False) -> bool:
+        """Send a message in its turn. Return False if the process has got it before."""
         process_id = subscription.process_id
         if process_id in message.received_by:
             return False
+        if not subscription.is_once:
+            self._send_delivery(message, process_id, subscription.key)
+            return True
+        receiver = partition_of_key(subscription.key)
+        outbox = self._state.outboxes[receiver]
+        deliveries = self._open_deliveries[receiver]
+        sequence = identify_sequence(process_id, message.correlation_key)
+        name_hash = hash(message.name)
+        is_early = False
+        if self._keeps_order(message, process_id):
+            older = deliveries.list_older(sequence, message.key)
+            if any(it.is_round_trip and it.name_hash == name_hash and it.number > outbox.delivered for it in older):
+                # That message is sure to come back for this subscription, so this one stays buffered.
+                return True
+            # After a return, the competing subscriptions have arrived and got their messages, or they have ended.
+            names = () if is_returned else subscription.competing_names
+            is_early = bool(older) or any(self._find_oldest_key(subscription, name) < message.key for name in names)
+        if is_early:
+            # A partition never issues the lowest key of its range.
+            self._send_delivery(message, process_id, receiver << PARTITION_SHIFT)
+        else:
+            self._send_delivery(message, process_id, subscription.key, ends_subscription=True)
+        deliveries.add(OpenDelivery(outbox.sent, sequence, message.key, name_hash, is_round_trip=is_early))
+        return True
+
+    def _keeps_order(self, message: Message, process_id: str) -> bool:
+        """An expired message cannot wait for its turn. Subscriptions that share messages must not delay each other."""
+        waiting = self._state.remote_subscriptions.by_process((message.name, message.correlation_key))
+        return message.expires_at > self._state.now and len(waiting.get(process_id, ())) == 1
+
+    def _send_delivery(self, message: Message, process_id: str, key: int, *, ends_subscription: bool = False) -> None:
         self._mark_received(message, process_id)
         self._tokens.written_bytes += len(message.variables)
-        if subscription.is_once:
+        if ends_subscription:
             self.unsubscribe(key, message.name, message.correlation_key)
         self._tokens.send(
             partition_of_key(key),
@@ -362,10 +438,13 @@ class MessageBroker:
                 message.traceparent,
             ),
         )
-        return True
 
     def take_back(self, delivery: DeliverMessage) -> None:
         """Offer a returned message to the other instances of its process."""
+        deliveries = self._open_deliveries[partition_of_key(delivery.subscription_key)]
+        deliveries.close_returned(
+            identify_sequence(delivery.process_id, delivery.correlation_key), delivery.message_key
+        )
         # A subscription that had no room subscribes again when its incident is resolved.
         self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
         self._state.pages.load_subscribers((delivery.name, delivery.correlation_key))
@@ -375,4 +454,4 @@ class MessageBroker:
             message.traceparent = delivery.traceparent
         else:
             self._tokens.emit(MessageReturned(message.key, delivery.process_id))
-        self._offer(message, {delivery.process_id})
+        self._offer(message, {delivery.process_id}, is_returned=True)
