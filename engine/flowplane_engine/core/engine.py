@@ -2,7 +2,7 @@
 
 The node calls `set_time` before a command, writes the resulting events to the log, and only then responds.
 A command that is rejected has changed nothing. Any other exception may have left half of a command's events: then the
-node drops the engine and reads the log again.
+node drops the engine and reads the log again. That is needless if the step or command has changed nothing yet.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
 from flowplane_engine.languages.variable_types import detach_types
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, MutableSequence, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, MutableSequence, Sequence
 
     from flowplane_engine.core.flow.tracing import Tracer
     from flowplane_engine.core.limits.memory_limits import MemoryLimits
@@ -155,6 +155,14 @@ class Engine:
         self._tokens.host = host or StaticHost()
         self._tokens.cells = cells or CellFacts()
         self._tokens.budgets.take_over(memory_limits, self._tokens.host)
+
+    def contain_failures(self, report: Callable[[Exception], None]) -> None:
+        """From now on, a step that fails unexpectedly before it changes anything is reported and gets an incident."""
+        self._tokens.report_failure = report
+
+    def is_unchanged(self, events: int, loaded_pages: int) -> bool:
+        """Return whether a failed command has left nothing behind, given these two counts from before it."""
+        return self._tokens.count_changes() == events + loaded_pages and not self._tokens.steps
 
     def set_tracer(self, tracer: Tracer | None) -> None:
         """Trace the instances that start from now on, or none."""

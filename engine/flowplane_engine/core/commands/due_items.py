@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.attachments import delete_due
+from flowplane_engine.core.execution.execution import UNEXPECTED_FAILURE
 from flowplane_engine.core.flow.command_limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
 from flowplane_engine.core.records.events import (
     ConditionScheduled,
@@ -198,16 +199,15 @@ class DueItems:
         # Another partition's instance gets no incident, as for a request that is skipped.
         self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)
-        message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
         match wait:
             case Timer():
                 self._tokens.emit(TimerRepeated(key, 0, wait.repetitions))
-                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.BEGIN, key)
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, UNEXPECTED_FAILURE, Step.BEGIN, key)
             case PostponedStep():
                 self._tokens.emit(WaitEnded(key))
-                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, UNEXPECTED_FAILURE, wait.step)
             case ConditionSubscription():
                 self._tokens.emit(ConditionScheduled(key, 0))
-                self._conditions.block(wait, IncidentReason.INTERNAL, message)
+                self._conditions.block(wait, IncidentReason.INTERNAL, UNEXPECTED_FAILURE)
             case MessageSubscription():
-                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.CONTINUE, key)
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, UNEXPECTED_FAILURE, Step.CONTINUE, key)

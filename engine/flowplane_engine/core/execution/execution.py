@@ -41,6 +41,7 @@ from flowplane_engine.core.waits.backlogs import Portion
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, decode_json, encode_json
+from flowplane_engine.languages.feel.errors import MACHINE_ERRORS
 from flowplane_engine.languages.variable_json import NO_VARIABLES, merge
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ if TYPE_CHECKING:
     # The state changes of a step, run after everything is evaluated.
     Action: TypeAlias = Callable[[], None]
 
+UNEXPECTED_FAILURE = "The engine failed unexpectedly at this element. Resolve the incident to retry."
 # In Python 3.11, reading an enum's member costs as much as a call.
 _BEGIN = Step.BEGIN
 _FINISH = Step.FINISH
@@ -166,6 +168,7 @@ class Execution:
             self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
+        changes = self._tokens.count_changes()
         try:
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return
@@ -180,11 +183,20 @@ class Execution:
                 reason = error.reason
             else:
                 reason = IncidentReason.EVALUATION
-            self._tokens.raise_incident(instance, reason, str(error), step)
-            if step is _BEGIN:
-                reset_start(self._tokens, instance)
+            self._block(instance, step, reason, str(error))
         except StepHeld:
             self._postpone(instance, step)
+        except Exception as error:
+            report = self._tokens.report_failure
+            if report is None or isinstance(error, MACHINE_ERRORS) or self._tokens.count_changes() != changes:
+                raise
+            report(error)
+            self._block(instance, step, IncidentReason.INTERNAL, UNEXPECTED_FAILURE)
+
+    def _block(self, instance: ElementInstance, step: Step, reason: IncidentReason, message: str) -> None:
+        self._tokens.raise_incident(instance, reason, message, step)
+        if step is _BEGIN:
+            reset_start(self._tokens, instance)
 
     # Begin ----------------------------------------------------------------------------------------------------------
 

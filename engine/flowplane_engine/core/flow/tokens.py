@@ -51,6 +51,8 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 from flowplane_engine.languages.variable_types import TYPES_PREFIX, detach_types
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.core.flow.tracing import Tracer
     from flowplane_engine.core.records.requests import PartitionRequest
@@ -94,6 +96,7 @@ class Tokens:
         self.host: Host = StaticHost()
         self.cells = CellFacts()
         self.tracer: Tracer | None = None
+        self.report_failure: Callable[[Exception], None] | None = None
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
         self.steps: deque[tuple[ElementInstance, Step]] = deque()
@@ -117,8 +120,13 @@ class Tokens:
 
     def emit(self, event: Event) -> None:
         """Emit an event and apply it."""
-        self.state.appliers[type(event)](event)
+        # The event is listed first, so that `count_changes` includes one that fails halfway.
         self.events.append(event)
+        self.state.appliers[type(event)](event)
+
+    def count_changes(self) -> int:
+        """Return a number that rises during a command whenever the state in memory begins to change."""
+        return len(self.events) + self.state.pages.loaded_pages
 
     def send(self, receiver: int, request: PartitionRequest) -> None:
         """Ask something of another partition, or of all others if there are any."""

@@ -13,6 +13,7 @@ from flowplane_engine.languages.dmn.results import EvaluatedDecision as Evaluate
 from flowplane_engine.languages.dmn.results import Evaluation as Evaluation
 from flowplane_engine.languages.dmn.tables import TableTrace, apply_table
 from flowplane_engine.languages.feel import Context, EvaluationError, check_size
+from flowplane_engine.languages.feel.errors import explain_failure
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.dmn.model import Decision
@@ -44,13 +45,14 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
             check_size([found.result, found.inputs, *(values for _, values in found.matches)], context)
             if current.file.is_camunda7 and current is not decision:
                 outputs |= name_results(found)
-    except EvaluationError as error:
+    except Exception as error:  # noqa: BLE001 - no expression or value may fail its partition
+        failure = explain_failure(f"The decision {current.id!r} cannot be evaluated", error)
         # The failure may be that these are too large.
         with suppress(EvaluationError):
             check_size([found.inputs, *(values for _, values in found.matches)], context)
             found.before_failure = TableTrace(inputs=found.inputs, matches=found.matches)
         found.result, found.inputs, found.matches = None, [], []
-        return Evaluation(list(evaluated.values()), f"The decision {current.id!r} cannot be evaluated: {error}")
+        return Evaluation(list(evaluated.values()), failure)
     finally:
         context.variables = given
         context.host = host

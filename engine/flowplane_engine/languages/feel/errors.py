@@ -20,3 +20,17 @@ class OperationError(EvaluationError):
 
 OPERATION_ERRORS = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError)
 """What Python raises for an operation that has no result."""
+
+MACHINE_ERRORS = (OSError, MemoryError)
+"""These are no fault of a model or a value, so they must reach the node."""
+
+
+def explain_failure(subject: str, error: Exception) -> str:
+    """Return the message for any exception from an evaluation. One of the `MACHINE_ERRORS` is raised again."""
+    if isinstance(error, MACHINE_ERRORS):
+        raise error
+    if isinstance(error, EvaluationError):
+        return f"{subject}: {error}"
+    if isinstance(error, RecursionError):
+        return f"{subject} is nested too deeply"
+    return f"{subject}: the engine failed unexpectedly ({type(error).__name__})"

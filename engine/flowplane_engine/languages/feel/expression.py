@@ -7,7 +7,7 @@ from typing import Any
 
 from flowplane_engine.languages.feel.compiler import Compiler
 from flowplane_engine.languages.feel.context import Context, Evaluate, Frame
-from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxError
+from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxError, explain_failure
 from flowplane_engine.languages.feel.parser import Parser
 from flowplane_engine.languages.feel.plain_cells import PLAIN_RESULT, read_plain_cell
 from flowplane_engine.languages.feel.tokens import shorten
@@ -73,10 +73,8 @@ class Expression:
         context.notes.clear()
         try:
             value = self._run(context)
-        except EvaluationError as error:
-            raise EvaluationError(f"{shorten(self.text)!r}: {error}") from None
-        except RecursionError:
-            raise EvaluationError(f"{shorten(self.text)!r} is nested too deeply") from None
+        except Exception as error:  # noqa: BLE001 - no expression or value may fail its partition
+            raise EvaluationError(explain_failure(repr(shorten(self.text)), error)) from None
         if expected and type_name(value) not in expected:
             notes = f": {'; '.join(context.notes)}" if context.notes else ""
             raise EvaluationError(

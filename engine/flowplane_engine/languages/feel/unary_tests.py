@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from flowplane_engine.languages.feel import syntax, tokens
 from flowplane_engine.languages.feel.compiler import Compiler
 from flowplane_engine.languages.feel.context import Context, Evaluate, Scope
-from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxError
+from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxError, explain_failure
 from flowplane_engine.languages.feel.parser import Parser
 from flowplane_engine.languages.feel.plain_cells import PLAIN_TEST, read_plain_cell
 from flowplane_engine.languages.feel.tokens import read_tokens, shorten
@@ -125,10 +125,8 @@ class UnaryTests:
             return True
         try:
             results = [_apply(test, value, context, name) for test in self._tests]
-        except EvaluationError as error:
-            raise EvaluationError(f"{shorten(self.text)!r}: {error}") from None
-        except RecursionError:
-            raise EvaluationError(f"{shorten(self.text)!r} is nested too deeply") from None
+        except Exception as error:  # noqa: BLE001 - no expression or value may fail its partition
+            raise EvaluationError(explain_failure(repr(shorten(self.text)), error)) from None
         if _Outcome.PASSED in results:
             return not self._is_negated
         if _Outcome.OTHER_TYPE in results:
@@ -143,7 +141,11 @@ def _apply(test: _Test, value: Any, context: Context, name: str) -> _Outcome:
     # A boolean variable is a value for a boolean input, and otherwise a condition.
     if type(result) is bool and (test.is_condition or not (test.is_literal or type(value) is bool)):
         return _Outcome.PASSED if result else _Outcome.FAILED
-    passes = is_in(value, result, context)
+    try:
+        passes = is_in(value, result, context)
+    except TypeError as error:
+        # Two times have the same type, but no order if only one of them has a zone.
+        raise EvaluationError(str(error)) from None
     if passes is None:
         if isinstance(result, UnaryTest) and result.operator == "!=":
             return _Outcome.PASSED

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final, TypeVar
 
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, type_name
+from flowplane_engine.languages.feel.errors import explain_failure
 from flowplane_engine.languages.feel.tokens import shorten
 from flowplane_engine.languages.juel.coercion import to_text
 from flowplane_engine.languages.juel.evaluation import MissingVariable, evaluate
@@ -104,8 +105,8 @@ class JuelExpression(Expression):
         except (EvaluationError, ValueError, OverflowError, IndexError) as error:
             # Python's own errors are about dates out of range, unreadable JSON, and regular expressions.
             raise EvaluationError(f"{shorten(self.text)!r}: {shorten(str(error), 500)}") from None
-        except RecursionError:
-            raise EvaluationError(f"{shorten(self.text)!r} is nested too deeply") from None
+        except Exception as error:  # noqa: BLE001 - no expression or value may fail its partition
+            raise EvaluationError(explain_failure(repr(shorten(self.text)), error)) from None
 
 
 def _to_optional_text(value: Any, context: Context) -> str | None:

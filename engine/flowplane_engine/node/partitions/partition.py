@@ -181,7 +181,7 @@ class Partition:
             if type(value) is bytes:
                 size += len(value)
         self._admit(command, size)
-        result = self.execute(command, *args, **kwargs)
+        result = self.execute(command, *args, is_request=True, **kwargs)
         self._open_bytes += size
         self._group.note_command()
         self._capacity.note_growth(size)
@@ -248,8 +248,10 @@ class Partition:
             self.counts.refusals += 1
             raise Overloaded(FULL_OUTBOXES)
 
-    def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+    def execute(self, command: Callable[..., T], *args: Any, is_request: bool = False, **kwargs: Any) -> T:
         """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.
+
+        After a failure, the state is read from the log again, unless a request has failed before any change.
 
         Raises:
             CommandRejected, Unavailable, CommandFailed: as `submit`.
@@ -266,6 +268,7 @@ class Partition:
             self.memory_limits.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
         self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)
+        loaded_pages = engine.state.pages.loaded_pages
         written_bytes = engine.written_bytes
         self.counts.commands += 1
         try:
@@ -277,15 +280,21 @@ class Partition:
                 self.counts.rejections += 1
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
-            self.counts.failures += 1
+            self._report_failure(error, command.__name__)
             # Such an error is not the fault of the item, which must therefore not be set aside.
             is_unreadable = isinstance(error.__cause__ or error, OSError)
-            self._failure = MemoryInvalid(complete_events, None if is_unreadable else detach_item(error))
+            item = None if is_unreadable else detach_item(error)
+            if is_request and not (is_unreadable or item) and engine.is_unchanged(complete_events, loaded_pages):
+                raise CommandFailed from None
+            self._failure = MemoryInvalid(complete_events, item)
             self._wake.set()
-            logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
             raise StateUnreadable if is_unreadable else CommandFailed from None
         finally:
             self._capacity.note_growth(engine.written_bytes - written_bytes)
+
+    def _report_failure(self, error: Exception, command: str = "step") -> None:
+        self.counts.failures += 1
+        logger.error("command_failed command=%s reason=%s", command, describe_failure(error))
 
     async def wait_for_disk(self) -> None:
         """Return once everything that is in memory now is on disk, and no other node has written since."""
@@ -317,6 +326,7 @@ class Partition:
         """
         self.engine = engine
         engine.take_over(self.memory_limits, self.host, self.cells)
+        engine.contain_failures(self._report_failure)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True

@@ -47,7 +47,9 @@ def test_random_expressions(seed):
         expression = Expression(f"={_make_expression(choice, 3)}")
         try:
             value = expression.evaluate(Context(ORDER, NOW_MS, steps=10_000, size=100_000))
-        except EvaluationError:
+        except EvaluationError as error:
+            if "unexpectedly" in str(error):
+                raise
             continue
         values += 1
         assert isinstance(as_text(value), str)

@@ -22,6 +22,20 @@ def fail(state, event):
     create_job(state, event)
 State._create_job = fail
 """
+DEFECTS_BEFORE_CHANGES = """
+from flowplane_engine.core.commands.deployments import Deployments
+from flowplane_engine.core.execution.execution import Execution
+find_process = Deployments.find_process
+plan_job = Execution.plan_job
+def find(deployments, process_id, *rest):
+    assert process_id != "canary", process_id
+    return find_process(deployments, process_id, *rest)
+def plan(execution, instance, element, context):
+    assert element.id != "canary", element.id
+    return plan_job(execution, instance, element, context)
+Deployments.find_process = find
+Execution.plan_job = plan
+"""
 NO_FORK = """
 import os
 def fail():
@@ -69,6 +83,23 @@ def test_a_command_that_fails_partway_leaves_nothing(node):
     assert (node.instances_started(), node.waiting_instances()) == (1, {key})
     assert node.status()["failed_commands"] == 1
     assert "KeyError" in node.errors
+    assert "canary" not in node.errors
+
+
+def test_failures_that_have_changed_nothing_interrupt_no_other_process(node):
+    restart_with(node, DEFECTS_BEFORE_CHANGES)
+    node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
+    healthy = set()
+
+    for _ in range(5):
+        node.create(process_id="broken")
+        with pytest.raises(grpc.RpcError, match="INTERNAL"):
+            node.create(process_id="canary")
+        healthy.add(node.create())
+
+    assert node.waiting_instances() == healthy
+    assert b"flowplane_engine_incidents 5.0" in node.request("/metrics")[1]
+    assert node.status()["failed_commands"] == 10
     assert "canary" not in node.errors
 
 
