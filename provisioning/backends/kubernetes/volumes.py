@@ -60,8 +60,11 @@ class VolumeGrowth:
             if f"quota: {name_in(self._rendered[QUOTA.name])}," in error.internal:
                 raise Temporary("Waiting for the quota of the larger volumes.", retry_after_seconds=2.0) from error
             if self._awaited:
-                advice = "Check allowVolumeExpansion in their storage class, the quotas and Flowplane’s role."
-                raise ResizeFailed(self._explain_failure(advice), internal=error.internal) from error
+                message = with_note(
+                    self._explain_failure(),
+                    "Check allowVolumeExpansion in their storage class, the quotas and Flowplane’s role.",
+                )
+                raise ResizeFailed(message, internal=error.internal) from error
             logger.warning("volumes in %s were not expanded: %s", fenced.namespace, error.internal)
             return False
         return True
@@ -77,7 +80,7 @@ class VolumeGrowth:
         messages = []
         for node_id, claim in self._awaited.items():
             if 0 < claim.infeasible_mib <= self._mib:
-                raise ResizeFailed(self._explain_failure(claim.advice))
+                raise ResizeFailed(claim.with_advice(self._explain_failure()))
             is_down = not self._workload.is_stopped and node_id not in self._workload.running_pods
             # The status of a claim whose request has just changed is about an earlier expansion.
             has_grown = claim.awaits_mount and not self._needs_request(claim)
@@ -113,11 +116,10 @@ class VolumeGrowth:
         is_excessive = claim.infeasible_mib > 0 and requested_mib > self._mib
         return claim.is_smaller_than(self._mib) and (requested_mib < self._mib or is_excessive)
 
-    def _explain_failure(self, advice: str) -> str:
-        return with_note(
+    def _explain_failure(self) -> str:
+        return (
             f"The region cannot expand the volumes to {self._mib:,} MiB. Ask an operator to make that possible, or "
-            "restore a backup into a new cluster of this size.",
-            advice,
+            "restore a backup into a new cluster of this size."
         )
 
     @property

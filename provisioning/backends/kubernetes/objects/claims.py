@@ -47,16 +47,15 @@ class Claim:
         tried = self._status.get("allocatedResources") or self.raw["spec"]["resources"]["requests"]
         return to_mib(tried["storage"])
 
-    @property
-    def advice(self) -> str:
-        """The storage driver's error, or else where an operator should look."""
+    def with_advice(self, message: str) -> str:
+        """Add a note with the storage driver's error, or else with where an operator should look."""
         error = self._conditions.get("ControllerResizeError") or self._conditions.get("NodeResizeError")
-        return format_message(error or "Check the events of the volume claim, and its storage class")
+        return with_note(message, format_message(error or "Check the claim's events and its storage class"))
 
     def explain_expansion(self, mib: int) -> str:
         """Return the message for a volume that is still to get this size."""
         message = f"The region has not expanded the volume from {self.capacity_mib:,} to {mib:,} MiB yet."
-        return with_note(message, self.advice)
+        return self.with_advice(message)
 
     @property
     def _status(self) -> Object:

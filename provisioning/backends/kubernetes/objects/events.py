@@ -17,8 +17,8 @@ ENGINE_WARNINGS = f"type=Warning,involvedObject.fieldPath=spec.containers{{{ENGI
 _RECENT = timedelta(minutes=7)
 _MANY_WARNINGS = 10
 _CAUSES = {
-    "FailedAttachVolume": "The region cannot attach the engine's volume. If this lasts, an operator must act.",
-    "FailedMount": "The region cannot mount a volume of the engine. If this lasts, an operator must act.",
+    "FailedAttachVolume": "The engine's volume cannot be attached. If this lasts, an operator must act.",
+    "FailedMount": "A volume of the engine cannot be mounted. If this lasts, an operator must act.",
     "FailedCreatePodSandBox": "The region cannot set up the engine's pod. If this lasts, an operator must act.",
 }
 

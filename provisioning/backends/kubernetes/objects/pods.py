@@ -227,12 +227,16 @@ class Pod:
 
     def explain_lost_machine(self, now: datetime) -> str:
         """Return what shows that the pod's machine is out of reach, or ""."""
-        advice = f"Check the machine {self.machine}, and follow the runbook: “A pod on a lost machine does not end”."
         if self.is_machine_silent:
-            return with_note("The engine's machine is not responding. If this lasts, an operator must act.", advice)
-        if self.is_stuck(now):
-            return with_note("The engine's machine has not confirmed its stop. An operator must act.", advice)
-        return ""
+            message = "The engine's machine is not responding. If this lasts, an operator must act."
+        elif self.is_stuck(now):
+            message = "The engine's machine has not confirmed its stop. An operator must act."
+        else:
+            return ""
+        return with_note(
+            message,
+            f"Check the machine {self.machine}, and follow the runbook: “A pod on a lost machine does not end”.",
+        )
 
     def explain_wait(self) -> str:
         """Return why the node's process is not running yet."""

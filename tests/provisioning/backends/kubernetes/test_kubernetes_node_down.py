@@ -73,7 +73,7 @@ def test_a_volume_that_cannot_be_mounted_is_named_while_other_pods_start():
 
     observed = observe(CREATING, CREATING, with_metadata(CREATING, uid="broken"), warnings=(warning,))
 
-    assert observed.waits_for.startswith("Node 2: The region cannot mount a volume")
+    assert observed.waits_for.startswith("Node 2: A volume of the engine cannot be mounted")
 
 
 def test_a_pod_on_a_silent_machine_is_not_asked():
