@@ -33,6 +33,19 @@ def unmountable_volume(namespace: Namespace, node_id: int) -> Iterator[None]:
 
 
 @contextmanager
+def crash_loop(namespace: Namespace, node_id: int) -> Iterator[None]:
+    """Replace a node's pod with one that exits at each start, because it may not open its volume."""
+    folder = volume_folder(namespace, node_id)
+    mode = folder.stat().st_mode
+    folder.chmod(0)
+    try:
+        namespace.delete_pod(f"engine-{node_id}")
+        yield
+    finally:
+        folder.chmod(mode)
+
+
+@contextmanager
 def lost_machine(namespace: Namespace, node_id: int) -> Iterator[None]:
     """Move a node's pod to a machine that reports it ready once, and then falls silent.
 

@@ -85,9 +85,9 @@ class Customers:
         self._customers: list[Customer] = []
         self._regions: dict[str, KubernetesSettings] = {}
 
-    def add_region(self, slug: str, settings: KubernetesSettings) -> None:
+    def add_region(self, slug: str, settings: KubernetesSettings, domain: str = "") -> None:
         """Register a region with this slug and these settings."""
-        fields = {"name": slug.title(), "backend": slug, "domain": f"{slug}.example", "is_open": True}
+        fields = {"name": slug.title(), "backend": slug, "domain": domain or f"{slug}.example", "is_open": True}
         RegionRow.objects.update_or_create(slug=slug, defaults=fields)
         self._regions[slug] = settings
         register_backend(slug, settings)
