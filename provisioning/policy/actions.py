@@ -49,6 +49,8 @@ PAUSED_SECONDS = 60.0
 MAX_ROLLOUT_STARTS = 3
 # A restore is rolled back if the region has not launched a node this long after the others.
 MAX_LAUNCH_SECONDS = 120.0
+# It is also rolled back if a launched node stays silent this long, while others respond with the same data.
+MAX_LOADING_SECONDS = 300.0
 
 
 _PAUSE_MESSAGES = {
@@ -193,12 +195,13 @@ def _list_unstartable_nodes(known: Reconciliation) -> list[int]:
     health = known.health
     node_ids = list(health.list_nodes(NodeState.UNREACHABLE))
     if health.list_nodes(NodeState.WAITING):
-        node_ids += [
-            node.node_id for node in health.nodes if not node.run and node.silent_seconds >= MAX_LAUNCH_SECONDS
-        ]
-        if known.attempts.failures >= MAX_ROLLOUT_STARTS:
-            # The region keeps refusing to start these.
-            node_ids += [node_id for node_id in known.desired.node_ids if not known.observed.node(node_id).running]
+        for node in health.nodes:
+            if node.silent_seconds >= (MAX_LOADING_SECONDS if node.run else MAX_LAUNCH_SECONDS):
+                node_ids.append(node.node_id)
+    keeps_failing = known.attempts.failures >= MAX_ROLLOUT_STARTS and known.observed.data is TaskState.DONE
+    if keeps_failing and known.desired.size.nodes > 1:
+        # The region refuses to start these.
+        node_ids += [node_id for node_id in known.desired.node_ids if not known.observed.node(node_id).running]
     return node_ids
 
 

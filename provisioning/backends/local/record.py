@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -37,7 +38,7 @@ class EngineRecord:
 
     @classmethod
     def read(cls, node: NodeFolder) -> EngineRecord | None:
-        """Return the record, or None before the first start.
+        """Return the record, or None before the first start, or if a node that has exited has lost it.
 
         Raises:
             RegionUnreachable: the record is damaged, so it is unknown whether an engine is running.
@@ -46,6 +47,9 @@ class EngineRecord:
         try:
             record = read_json(node.record)
         except RegionUnreachable as error:
+            # The lock is outside the node's folder, so it still shows that a node on a broken disk has exited.
+            if _is_broken_file(error.__cause__) and node.lock.exists() and not any(find_holders(node.lock)):
+                return None
             if isinstance(error.__cause__, ValueError):
                 raise _damage_error(node, repr(error.__cause__)) from error
             raise
@@ -104,6 +108,13 @@ class EngineRecord:
     def has_data(self, data: DesiredData) -> bool:
         """Return whether the process was started on this data."""
         return (self.timeline, self.restore_from) == (data.timeline, restore_from(data))
+
+
+def _is_broken_file(error: BaseException | None) -> bool:
+    """Return whether an error is the file's. With too few descriptors, the search for a lock's holders fails too."""
+    if isinstance(error, OSError):
+        return error.errno in (errno.EIO, errno.EISDIR, errno.ENOTDIR)
+    return isinstance(error, ValueError)
 
 
 def _damage_error(node: NodeFolder, internal: str) -> RegionUnreachable:

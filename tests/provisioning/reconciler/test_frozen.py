@@ -80,16 +80,16 @@ def test_a_frozen_reconciliation_is_not_a_worker_crash(
     operation = services.create_cluster(actor=committed.actor, request=cluster_request(region=shared.folder.name))
     cluster = operation.cluster
     monkeypatch.setitem(executor.BACKENDS, "shared", lambda _slug: cast(ClusterBackend, shared))
-    write_backup = reconcile_results._write_backup
+    write_progress = reconcile_results.write_progress
 
     def freeze_before(*arguments: Any) -> None:
         freeze(other)
-        write_backup(*arguments)
+        write_progress(*arguments)
 
-    monkeypatch.setattr(reconcile_results, "_write_backup", freeze_before)
+    monkeypatch.setattr(reconcile_results, "write_progress", freeze_before)
     with pytest.raises(InternalError):
         reconciler.process_due()
-    monkeypatch.setattr(reconcile_results, "_write_backup", write_backup)
+    monkeypatch.setattr(reconcile_results, "write_progress", write_progress)
     cluster.refresh_from_db()
     assert (cluster.lease_expires_at, cluster.worker_crashes, cluster.failures) == (None, 0, 1)
     while operation.state in OPEN_STATES:

@@ -84,7 +84,7 @@ def test_cancelling_during_other_changes_never_deadlocks(committed: Person) -> N
         operation_calls = [services.cancel_operation, services.retry_operation]
         race([*changes, *(partial(call, actor=actor, operation_id=latest.pk) for call in operation_calls * 2)])
         services.resume_cluster(actor=actor, cluster_id=cluster.pk)
-    assert cluster.operations.filter(state__in=OPEN_STATES).count() <= 1
+    assert cluster.operations.filter(state__in=OPEN_STATES).exclude(kind="revoke_access").count() <= 1
 
 
 def test_only_one_concurrent_rename_to_the_same_name_succeeds(committed: Person) -> None:

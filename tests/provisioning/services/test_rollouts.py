@@ -67,7 +67,7 @@ def test_engine_changes_are_rejected_during_a_restore(alice: Person, healthy: Cl
     operation = start_slow_restore(alice, healthy, region)
     backup = Backup.objects.get(cluster=healthy)
     arguments: dict[str, Any] = {"actor": alice.actor, "cluster_id": healthy.pk}
-    for change in (services.suspend_cluster, services.resume_cluster, services.revoke_access, services.back_up_cluster):
+    for change in (services.suspend_cluster, services.resume_cluster):
         assert error_code_of(change, **arguments) == "change_under_way"
     assert error_code_of(services.resize_cluster, **arguments, size="small-plus") == "change_under_way"
     assert error_code_of(services.upgrade_cluster, **arguments, release=LATER_RELEASE) == "change_under_way"

@@ -22,7 +22,7 @@ class NodeFault(StrEnum):
 
     LOST_MACHINE = auto()  # it is silent, and its stop is never confirmed
     CANNOT_START = auto()  # the region accepts its start, but no process runs
-    START_REFUSED = auto()  # the region starts the other nodes, and raises an error
+    START_REFUSED = auto()  # the region raises an error, after starting the other nodes if they have their data
     CRASH_LOOP = auto()
     CUT_OFF = auto()  # it answers Flowplane, but reaches no other node
     HUNG = auto()

@@ -145,6 +145,9 @@ class SimulatedRegion(FakeRegion):
 
     def start(self, desired, nodes, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
+        is_refused = any(node.fault is NodeFault.START_REFUSED for it, node in engine.nodes.items() if it in nodes)
+        if is_refused and not desired.requires_data:
+            raise PortTaken("A node's port is in use.")
         if desired.placement.prefetch and not engine.nodes:
             engine.awaits_backup = True
             engine.frozen_for = desired.data.timeline
@@ -155,7 +158,7 @@ class SimulatedRegion(FakeRegion):
             node = engine.nodes.setdefault(node_id, Node(desired, desired.size.disk_mib))
             if not node.is_running and node.fault is not NodeFault.START_REFUSED:
                 self._start_node(engine, node, desired)
-        if any(engine.nodes[node_id].fault is NodeFault.START_REFUSED for node_id in nodes):
+        if is_refused:
             raise PortTaken("A node's port is in use.")
 
     def _start_node(self, engine, node, desired):

@@ -102,6 +102,17 @@ def test_a_restore_that_loses_a_node_during_its_stop_serves_again_within_three_m
     assert world.finish(restore).state == "failed"
 
 
+def test_a_restore_whose_node_hangs_in_its_start_serves_again_within_seven_minutes(world):
+    start_cluster(world, "three").send("restore_backup")
+    world.run(60, until=lambda: world.engine.nodes[0].timeline)
+    faults.cause(world, NodeFault.HUNG)
+
+    world.run(420)
+
+    assert world.engine.serves
+    assert world.acknowledged <= world.engine.current_work
+
+
 def test_a_restore_that_has_served_keeps_its_work_when_a_node_fails(world):
     restore = start_cluster(world, "three").send("restore_backup")
     world.run(60, until=lambda: world.outages and world.engine.serves)

@@ -65,6 +65,14 @@ def test_a_broken_folder_does_not_keep_the_others_from_resuming(harness, suspend
     await_running(harness, suspended, others)
 
 
+def test_an_unreadable_record_of_a_stopped_node_does_not_hide_the_others(harness, suspended):
+    harness.node(suspended, 0).record.write_text("{damaged")
+
+    harness.start(suspended)
+
+    await_running(harness, suspended, [0, 1, 2])
+
+
 def test_a_taken_port_does_not_keep_the_others_from_resuming(harness, suspended):
     port = read_ports(harness.folder(suspended).ports).log_route(suspended.size, 0)
 
