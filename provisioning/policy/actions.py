@@ -124,6 +124,7 @@ def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError |
         or _harm_to_cells(action, known)
         or _too_small(known)
         or _lasting_fault(known)
+        or _lost_node_before_restore(known)
         or _refusal_by_action(action, known)
     )
 
@@ -347,6 +348,19 @@ def _too_small(known: Reconciliation) -> ResizeFailed | None:
     if is_short and known.resize and known.resize.added_memory_mib < 0:
         return ResizeFailed("The cluster’s data does not fit into the smaller memory.")
     return None
+
+
+def _lost_node_before_restore(known: Reconciliation) -> Permanent | None:
+    """End a restore that lacks a node before it has stopped any. It would keep that node from restarting."""
+    if not known.is_rollout or known.desired.requires_data or known.attempts.rollout_deadline is not None:
+        return None
+    health, observed = known.health, known.observed
+    lost = [it for it in health.missing_nodes if it in health.down_nodes or not observed.node(it).running]
+    if not lost or any(node.has_desired_data and node.running for node in observed.nodes):
+        return None
+    if StepKind.STOP_ENGINE in known.attempts.tried_steps:
+        return None
+    return rollout_error(known, f"{describe_missing(lost)} A restore needs all nodes, so try again when all are back.")
 
 
 def _lasting_fault(known: Reconciliation) -> Permanent | None:

@@ -44,7 +44,7 @@ def health_refusal(
 
 def _node_refusal(declared: Declaration, situation: Situation, cured_nodes: Collection[int]) -> NotAvailable | None:
     health = situation.health
-    if missing := set(_list_missing(situation)).difference(cured_nodes):
+    if missing := set(_list_missing(declared, situation)).difference(cured_nodes):
         cause = f"{describe_missing(missing)} The cluster cannot be {declared.participle} without all its nodes."
         return NotAvailable(f"{cause} {_AWAIT_NODE} {declared.way_out}".rstrip())
     if declared.needs is Need.FULL_HEALTH and (health.is_short or health.list_nodes(NodeState.SHORT)):
@@ -55,8 +55,8 @@ def _node_refusal(declared: Declaration, situation: Situation, cured_nodes: Coll
     return None
 
 
-def _list_missing(situation: Situation) -> list[int]:
-    """Return the missing nodes, except one that the open change may just be restarting."""
+def _list_missing(declared: Declaration, situation: Situation) -> list[int]:
+    """Return the missing nodes, except one that the open change may just be restarting. A restore would end that."""
     health = situation.health
-    is_changing = is_change(situation.operation)
+    is_changing = is_change(situation.operation) and not declared.reads_backup
     return [node_id for node_id in health.missing_nodes if not is_changing or node_id in health.down_nodes]

@@ -164,8 +164,8 @@ def last_observed(row: Cluster) -> ObservedCluster:
     """Rebuild the observed state from the row, to simulate steps without calling the region."""
     stored = conditions.from_json(row.conditions)
     desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
-    running = is_true(stored, ConditionType.APPLIED) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
     available = row.health.serves
+    running = (available or is_true(stored, ConditionType.APPLIED)) and Lifecycle(row.lifecycle) is Lifecycle.RUNNING
     node = ObservedNode(
         0,
         running=running,

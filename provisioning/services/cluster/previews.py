@@ -136,7 +136,8 @@ def _warn_of_faults(operation: Operation, steps: Sequence[StepKind]) -> list[str
     """Say what a missing node means for a change, and whether the change ends a rollout that waits."""
     declared = declaration_of(operation.kind)
     warnings = []
-    if steps and (missing := operation.cluster.health.missing_nodes):
+    health = operation.cluster.health
+    if steps and (missing := health.missing_nodes or health.down_nodes):
         if declared.needs is Need.NO_MISSING_NODE:
             warnings.append(
                 f"{describe_missing(missing)} This change fails unless every node that it keeps comes back."

@@ -204,3 +204,19 @@ def test_a_revocation_that_the_previous_release_accepted_is_delivered(world):
 
     assert shown.state == "succeeded"
     assert not world.engine.nodes[0].accepts(1, 0)
+
+
+def test_a_restore_does_not_keep_a_crashed_node_down(world):
+    _, restore = hold_up(world, "restore_backup", "crash")
+
+    assert world.shown.phase == "healthy"
+    assert world.finish(restore).error_code == "restore_failed"
+    assert world.outages == 0
+
+
+def test_the_preview_of_a_suspension_beside_a_waiting_change_shows_its_downtime(world):
+    hold_up(world, "resize")
+
+    preview = services.preview(services.suspend_cluster, actor=world.actor, cluster_id=world.cluster_id)
+
+    assert preview.interrupts_engine
