@@ -22,11 +22,6 @@ from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.kubernetes import apply, fence, reservation, system
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
-from provisioning.backends.kubernetes.checks.data_checks import (
-    is_rolling_stop,
-    require_safe_restart,
-    require_safe_start,
-)
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
 from provisioning.backends.kubernetes.client.api import Api
@@ -34,6 +29,11 @@ from provisioning.backends.kubernetes.client.connection import connect
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
 from provisioning.backends.kubernetes.client.throttle import Throttle
 from provisioning.backends.kubernetes.client.watch import ALWAYS_WATCHED, KubernetesWatch
+from provisioning.backends.kubernetes.data_checks import (
+    is_rolling_stop,
+    require_safe_restart,
+    require_safe_start,
+)
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
 from provisioning.backends.kubernetes.node_states import query_nodes

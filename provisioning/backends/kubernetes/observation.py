@@ -27,7 +27,7 @@ from provisioning.backends.engine.node import (
     find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
-from provisioning.backends.kubernetes.checks.data_checks import would_lose_data
+from provisioning.backends.kubernetes.data_checks import would_lose_data
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.objects.claims import Claim, volume_mib
 from provisioning.backends.kubernetes.objects.events import explain_missing_pod, explain_waiting_pod

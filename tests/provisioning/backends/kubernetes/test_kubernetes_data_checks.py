@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.kubernetes.checks.data_checks import (
+from provisioning.backends.kubernetes.data_checks import (
     is_rolling_stop,
     require_safe_restart,
     require_safe_start,

@@ -6,7 +6,7 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.engine.node import NodeReport, NodeStatus
-from provisioning.backends.kubernetes.checks.data_checks import is_rolling_stop, require_safe_start
+from provisioning.backends.kubernetes.data_checks import is_rolling_stop, require_safe_start
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
