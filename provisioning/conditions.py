@@ -31,6 +31,10 @@ REVOCATION_UNDELIVERED = (
     "To end all tokens now, choose “Revoke access”, then suspend the cluster and resume it. If this lasts, an "
     "operator must act."
 )
+_AWAITS_RESTART = (
+    "Earlier sender keys and links to documents may still work, because this engine release ends them only with a "
+    "restart, which waits until all nodes are healthy. To end them now, suspend the cluster and resume it."
+)
 _SERVES_WITHOUT = "The other nodes serve all partitions, but another failure may stop the cluster."
 _DISK_TOO_SMALL = "A node’s disk is smaller than the cluster’s size says. An operator must enlarge it."
 _NAMES = tuple(field.name for field in fields(Condition))
@@ -82,6 +86,7 @@ def derive(
     held_reason: str = "",
     message: str = "",
     is_revocation_overdue: bool = False,
+    awaits_restart_to_revoke: bool = False,
 ) -> tuple[Condition, ...]:
     """Return the current conditions, without transition times.
 
@@ -111,6 +116,8 @@ def derive(
         entries[ConditionType.MANAGEABLE] = (ConditionStatus.FALSE, "PortUnreachable", observed.management_failure)
     if is_revocation_overdue:
         entries[ConditionType.REVOCATIONS_DELIVERED] = (ConditionStatus.FALSE, "NotDelivered", REVOCATION_UNDELIVERED)
+    elif awaits_restart_to_revoke:
+        entries[ConditionType.REVOCATIONS_DELIVERED] = (ConditionStatus.FALSE, "AwaitsRestart", _AWAITS_RESTART)
     return tuple(
         Condition(kind, *entry, observed_generation=desired.spec_generation) for kind, entry in entries.items()
     )

@@ -175,6 +175,10 @@ class Cluster(OwnedByOrganization):
         db_constraint=False,
         verbose_name="resizing from",
     )
+    # The size that is billed while a growth, which cannot go back, waits for its larger disks.
+    size_until_disk = models.ForeignKey(
+        Size, null=True, editable=False, on_delete=models.PROTECT, related_name="+", db_index=False, db_constraint=False
+    )
     # A single node's data may have been converted for replicas, and the engine has not served since.
     is_converting = models.BooleanField(default=False, db_default=False, editable=False)
     # How many cells were seen to have data. A further cell of its size is still being added, and may start empty.

@@ -279,7 +279,7 @@ def _act(
     engine_access.collect_before(action, inputs.row, backend, observed)
     metering.read_before(action, inputs, backend, observed)
     if _begins_growth(action, inputs):
-        begin_growth(inputs.row)
+        begin_growth(inputs.row, lacks_disk=any(node.lacks_disk for node in observed.nodes))
     return executor.execute(action, backend, inputs.desired, fencing_token=inputs.row.fencing_token)
 
 

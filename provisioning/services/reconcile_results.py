@@ -31,7 +31,9 @@ from provisioning.domain.enums import (
     StepKind,
     is_true,
 )
+from provisioning.domain.health import Health, NodeState
 from provisioning.domain.releases import Feature, supports
+from provisioning.domain.revocations import has_token_version
 from provisioning.domain.spec import Lifecycle, ObservedCluster, RestoreFault, TaskState
 from provisioning.errors import (
     ClusterQuarantined,
@@ -189,6 +191,15 @@ def _is_revocation_overdue(inputs: read.ReconcileInput) -> bool:
     return is_being_sent and since is not None and inputs.now - since >= MAX_REVOCATION_DELAY
 
 
+def _awaits_restart_to_revoke(inputs: read.ReconcileInput, observed: ObservedCluster | None, health: Health) -> bool:
+    """Return whether a fault holds up the restart with which an older engine ends its sender keys and links."""
+    is_held_up = bool(health.down_nodes or health.list_nodes(NodeState.SHORT))
+    if observed is None or not is_held_up or inputs.row.audience.oldest_running_version is None:
+        return False
+    older = [node for node in observed.nodes if node.responds and not supports(node.release, Feature.LIVE_REVOCATION)]
+    return not all(has_token_version(inputs.desired, node) for node in older)
+
+
 def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[str, Any]:
     row, observed = inputs.row, result.observed
     previous = from_json(row.conditions)
@@ -207,6 +218,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         held_reason=result.error_code if result.error_code == InMaintenance.code else "",
         message=result.error_message or result.waits_for,
         is_revocation_overdue=_is_revocation_overdue(inputs),
+        awaits_restart_to_revoke=_awaits_restart_to_revoke(inputs, observed, health),
     )
     should_serve = row.was_healthy and row.lifecycle == Lifecycle.RUNNING
     is_interrupted = should_serve and not is_true(derived, ConditionType.AVAILABLE)
@@ -246,6 +258,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     is_start = isinstance(result.action, planner.StartEngine) and result.executed
     fields |= start_attempts.fields_after(inputs, observed, result.action if result.executed else None)
     fields |= _loss_fields(result)
+    fields |= _disk_fields(observed, health)
     fields |= _deadline_fields(inputs, result, is_start=is_start)
     if result.error_code == Fenced.code:
         # This worker holds the lease, so the region's higher fencing token came from a newer database.
@@ -258,6 +271,14 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
+
+
+def _disk_fields(observed: ObservedCluster | None, health: Health) -> dict[str, Any]:
+    """Bill a growth from the moment at which the disks of all nodes have arrived, except of those that are down."""
+    if observed is None or not health.serves:
+        return {}
+    is_lacking = any(node.lacks_disk for node in observed.nodes if node.node_id not in health.down_nodes)
+    return {} if is_lacking else {"size_until_disk_id": None}
 
 
 def _loss_fields(result: ReconcileResult) -> dict[str, Any]:

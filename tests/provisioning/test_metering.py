@@ -141,7 +141,7 @@ def test_a_resize_that_fails_is_never_billed(alice, region, cluster):
 
 def test_a_conversion_is_not_billed_on_its_way_back(alice, cluster):
     services.resize_cluster(actor=alice.actor, cluster_id=cluster.pk, size="resilient")
-    resizes.begin_growth(reloaded(cluster))
+    resizes.begin_growth(reloaded(cluster), lacks_disk=False)
     pass_hours(2)
     Cluster.objects.filter(pk=cluster.pk).update(**resizes.previous_size_fields(reloaded(cluster)))
     pass_hours(3)

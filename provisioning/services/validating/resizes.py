@@ -110,7 +110,7 @@ def plan_resize(row: Cluster, size: Size) -> ValidatedChange:
     return ValidatedChange(OperationKind.RESIZE, fields, changes, steps)
 
 
-def begin_growth(row: Cluster) -> None:
+def begin_growth(row: Cluster, *, lacks_disk: bool) -> None:
     """Record that nodes may get the new layout from now on. The caller must hold the cluster's lease.
 
     Raises:
@@ -120,6 +120,8 @@ def begin_growth(row: Cluster) -> None:
         fields = _partition_fields(row) | {"is_converting": True}
     else:
         fields = final_size_fields(row) | {"rollout_deadline": None}
+    if lacks_disk:
+        fields["size_until_disk_id"] = row.size_until_disk_id or row.previous_size_id
     if not Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token).update(**fields):
         raise Fenced("A newer change superseded this reconciliation.")
     # The rest of this reconciliation must not undo it.

@@ -135,7 +135,7 @@ def test_a_superseded_worker_cannot_begin_the_growth(alice, cluster, target):
     claimed = reloaded(cluster)
     services.cancel_operation(actor=alice.actor, operation_id=operation.pk)
     with pytest.raises(Fenced):
-        begin_growth(claimed)
+        begin_growth(claimed, lacks_disk=False)
 
 
 def test_an_older_database_does_not_stop_the_replicas(region, cluster, target):

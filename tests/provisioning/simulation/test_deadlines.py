@@ -2,6 +2,7 @@
 
 import pytest
 
+from billing.models import UsageSpan
 from provisioning import services
 from provisioning.domain.enums import OperationKind
 from provisioning.models import Cluster, Operation
@@ -220,3 +221,16 @@ def test_the_preview_of_a_suspension_beside_a_waiting_change_shows_its_downtime(
     preview = services.preview(services.suspend_cluster, actor=world.actor, cluster_id=world.cluster_id)
 
     assert preview.interrupts_engine
+
+
+@pytest.mark.parametrize(
+    ("can_grow", "state", "billed"), [(True, "succeeded", "cells-4"), (False, "running", "three-3")]
+)
+def test_a_growth_is_billed_only_with_its_disks(world, can_grow, state, billed):
+    start_cluster(world, "three")
+    world.region.can_grow_disks = can_grow
+
+    shown = world.finish(services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="cells-4"))
+
+    assert shown.state == state
+    assert UsageSpan.objects.get(resource=world.cluster_id, meter="running_time", until=None).size == billed

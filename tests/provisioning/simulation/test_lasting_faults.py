@@ -3,6 +3,8 @@
 import pytest
 
 from provisioning import services
+from provisioning.conditions import message_of
+from provisioning.domain.enums import ConditionType
 from tests.engine_releases import OLDER_RELEASE
 from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.engines import NodeFault
@@ -131,3 +133,13 @@ def test_a_resize_that_did_not_bring_the_node_back_names_the_way_out(world):
     assert operation.state == "failed"
     assert judge.follow_advice(operation.error_message)
     assert world.row.size_id == "three-7"
+
+
+def test_an_older_engine_says_what_a_revocation_has_not_ended_yet(world):
+    judge = start_cluster(world, "three", "1.8.0")
+    faults.cause(world, "memory")
+
+    operation = judge.send_at_rest("revoke_access")
+
+    assert operation.state == "succeeded"
+    assert "sender keys" in message_of(world.shown.conditions, ConditionType.REVOCATIONS_DELIVERED)

@@ -1,1 +1,1 @@
-"""Checks a region, an image or a restart before a cluster depends on it."""
+"""Checks a region or an image before a cluster depends on it."""
