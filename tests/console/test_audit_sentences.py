@@ -11,9 +11,9 @@ from django.contrib import admin
 
 from console.audit_sentences import SENTENCES, sentence_for
 from provisioning.domain.enums import OperationKind
-from provisioning.policy.kinds import MOVE_KINDS
+from provisioning.policy.declaration import Undo
+from provisioning.policy.kinds import KINDS, MOVE_KINDS
 from provisioning.reconciler.engine_access import CONTINUED_AFTER_LOSS, UNKNOWN_CHANGE
-from provisioning.services.cluster.undo import REVERTIBLE_KINDS
 from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
 from provisioning.workflows.audit_rules import RULES
@@ -60,7 +60,10 @@ def computed_actions() -> dict[str, list[str]]:
     return {
         "account.{}": [f"account.{notice}" for notice in notices],
         "cluster.{}_requested": [f"cluster.{kind}_requested" for kind in OperationKind],
-        "cluster.{}_withdrawn": [f"cluster.{kind}_withdrawn" for kind in (*REVERTIBLE_KINDS, *MOVE_KINDS)],
+        "cluster.{}_withdrawn": [
+            f"cluster.{kind}_withdrawn"
+            for kind in (*(it for it in KINDS if KINDS[it].undo is Undo.ROLL_BACK), *MOVE_KINDS)
+        ],
         "operator.{}.{}": [
             *(f"operator.{kind}.added" for kind in kinds("may_add")),
             *(f"operator.{kind}.changed" for kind in kinds("may_change")),
