@@ -141,7 +141,7 @@ TABLE = (
             Feature.CELLS,
         ),
     ),
-    ReleaseEntry("1.9.0", EngineKind.OWN, data_format=6, adds=(Feature.LIVE_REVOCATION, Feature.REPLICA_REBUILD)),
+    ReleaseEntry("1.9.0", EngineKind.OWN, data_format=7, adds=(Feature.LIVE_REVOCATION, Feature.REPLICA_REBUILD)),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

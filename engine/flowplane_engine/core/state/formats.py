@@ -14,7 +14,8 @@ DECISIONS_FORMAT: Final = 3
 CONDITIONS_FORMAT: Final = 4
 CONTROLS_FORMAT: Final = 5
 FLOW_CONTROL_FORMAT: Final = 6
-LATEST_FORMAT: Final = FLOW_CONTROL_FORMAT
+OUTAGES_FORMAT: Final = 7
+LATEST_FORMAT: Final = OUTAGES_FORMAT
 
 # Each format's first release, and the features that a refusal names by default.
 _RELEASES: Final = {
@@ -22,6 +23,7 @@ _RELEASES: Final = {
     CONDITIONS_FORMAT: ("1.3.0", "Conditional events, ad hoc subprocesses and changes to user tasks"),
     CONTROLS_FORMAT: ("1.7.0", "Paused processes and changed limits"),
     FLOW_CONTROL_FORMAT: ("1.8.0", "Job priorities, job limits and cluster variables"),
+    OUTAGES_FORMAT: ("1.9.0", "Releases of waiting timers"),
 }
 
 
