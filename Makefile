@@ -146,7 +146,7 @@ contract: setup-development #: Export the routes that the engine declares, for t
 	@mv build/view_routes.json engine/flowplane_engine/protocol/routes/
 
 lock: setup-development lock-programs #: Regenerate the lock files (UPGRADE=1: with the newest versions)
-	for name in engine log-server conformance client runtime embedded development bench peers camunda7-clients; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
+	for name in engine log-server conformance client runtime embedded development bench peers fuzzing camunda7-clients; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m tools.front_end
 

@@ -103,6 +103,7 @@ PURPOSES = {
     "promises": Needs(tools=(CHROMIUM, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "bench": Needs("bench", WITH_GO),
     "peers": Needs("peers", (), JAVA_TOOLS),
+    "fuzzing": Needs("fuzzing", ()),
 }
 
 

@@ -32,6 +32,9 @@ chaos-engine: setup-faults setup-servers #: Check the engine under random faults
 chaos-models: setup-development #: Compare 10,000 generated models with the reference interpreter (MODEL_SEED=7: one model)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -n 2 --dist worksteal tests/core/combined $(ARGS)
 
+chaos-fuzz: setup-development setup-fuzzing #: Fuzz the readers of BPMN, DMN, cron, searches and HTTP for ten minutes each (ARGS='cron --seconds 60')
+	cd engine && "$(CURDIR)/$(BIN)/python" -m tests.fuzzing --folder "$(CURDIR)/build/fuzzing" $(ARGS)
+
 chaos-kills: setup-development #: Kill a worker at every point of every reconciliation
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
 

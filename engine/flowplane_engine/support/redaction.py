@@ -8,6 +8,8 @@ import threading
 import traceback
 from pathlib import Path
 
+from flowplane_engine.languages.defects import DEFECTS
+
 logger = logging.getLogger(__name__)
 
 FRAMES = 6
@@ -27,6 +29,7 @@ def start_logging() -> None:
     handler = logging.StreamHandler()
     handler.addFilter(_redact)
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO, handlers=[handler])
+    DEFECTS.log = lambda error: logger.error("expression_failed reason=%s", describe_failure(error))
     sys.excepthook = lambda _kind, error, _trace: _report(error)
     threading.excepthook = lambda failure: _report(failure.exc_value)
     sys.unraisablehook = lambda failure: _report(failure.exc_value)

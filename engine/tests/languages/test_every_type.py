@@ -14,15 +14,8 @@ from flowplane_engine.languages.juel import JuelExpression, Stored
 from flowplane_engine.languages.juel.methods import METHODS
 from tests.languages.dmn.build import DISCOUNT
 from tests.languages.juel.harness import NOW_MS, MemoryHost
+from tests.languages.values import EXTREME_JSON, FORMULAS
 
-FORMULAS = [
-    "null", "true", "0", "-1", "2.5", "10 ** 33", "decimal(1, 2)", '""', '"a("', '"😀T"', '"9999-12-31T23:59:59-10:00"',
-    '@"2024-01-31"', '@"10:00:00"', '@"10:00:00Z"', '@"2024-01-31T10:00:00"', "now()", '@"P1M"', '@"-PT36H"',
-    '@"2024-01-31T10:00@Europe/Paris"', '@"P999999999Y"', '@"0001-01-01T00:00:00+10:00"', "[]", '[1, "a", null, [2]]',
-    '[now(), @"2024-01-31T10:00:00"]', "[{a: 1}, {}]", "{a: 1}", "[1..5]", "[now()..now()]", "(< now())", "(= [1])",
-    "[(< now())]", "function(a, b) a < b",
-]  # fmt: skip
-EXTREME_JSON = ["1e400", "1e-400", "-0.0", "9" * 400, "[1e400]"]
 FEEL_VALUES = {text: Expression(f"={text}").evaluate(Context({}, NOW_MS)) for text in FORMULAS}
 FEEL_VALUES |= {text: decode_json(f'{{"a": {text}}}'.encode())["a"] for text in EXTREME_JSON}
 JUEL_VALUES = MemoryHost().outer | {text: Stored(text.encode()) for text in EXTREME_JSON}

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from flowplane_engine.languages.defects import DEFECTS
+
 
 class FeelSyntaxError(ValueError):
     """An expression that cannot be read; the message quotes it and says what is wrong where."""
@@ -33,4 +35,5 @@ def explain_failure(subject: str, error: Exception) -> str:
         return f"{subject}: {error}"
     if isinstance(error, RecursionError):
         return f"{subject} is nested too deeply"
+    DEFECTS.report(error)
     return f"{subject}: the engine failed unexpectedly ({type(error).__name__})"

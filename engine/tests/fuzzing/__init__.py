@@ -1,0 +1,1 @@
+"""Coverage-guided fuzzers of the engine's readers, which `make chaos NAME=fuzz` runs. None of them opens a port."""
