@@ -6,14 +6,14 @@ The planner is level-triggered. It never sees the triggering event, so a lost or
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import assert_never
 
 from provisioning.domain import restarts
-from provisioning.domain.cells import cell_of, count_cells
+from provisioning.domain.cells import cell_of, count_cells, count_majorities
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import StepKind
-from provisioning.domain.health import Health, assess, is_minority
+from provisioning.domain.health import Health, assess
 from provisioning.domain.spec import (
     STOP_GRACE_SECONDS,
     DesiredCluster,
@@ -200,11 +200,8 @@ def is_applied(desired: DesiredCluster, observed: ObservedCluster) -> bool:
 
 def count_cells_with_data(desired: DesiredCluster, observed: ObservedCluster) -> int:
     """Return how many cells this observation shows to have data. None of them may start empty again."""
-    if (
-        is_applied(desired, observed)
-        and observed.available
-        and all(observed.node(it).healthy for it in desired.node_ids)
-    ):
+    are_all_healthy = all(observed.node(node_id).healthy for node_id in desired.node_ids)
+    if observed.available and are_all_healthy and is_applied(desired, observed):
         return desired.size.cells
     count = len(desired.cells_with_data) if observed.available or desired.requires_data else 0
     count = max(count, count_cells(desired.size, observed.open_partitions))
@@ -224,7 +221,7 @@ def _plan_suspended(desired: DesiredCluster, observed: ObservedCluster) -> Actio
         return _stop_nodes(running, StepKind.STOP_ENGINE)
     if reachable:
         return _stop_nodes(reachable, StepKind.STOP_ENGINE)
-    if is_minority(desired, [node.node_id for node in running]):
+    if count_majorities(desired.size, [node.node_id for node in running]) == 0:
         return None
     return Wait(StepKind.STOP_ENGINE)
 
@@ -287,8 +284,10 @@ def _plan_urgent_restart(desired: DesiredCluster, observed: ObservedCluster, hea
 def _runs_on_majority(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> bool:
     """Return whether all nodes but those that are down serve as desired, and the open change needs no more."""
     # A single node that is short of room with a restore or a new size is better off with what it had before.
-    serves = health.serves and (observed.available or not desired.waits_for_all_cells)
+    serves = health.serves and (observed.available or not desired.may_roll_back)
     if not desired.succeeds_with_majority or not serves:
+        return False
+    if desired.is_resizing and any(node.is_new for node in health.nodes):
         return False
     remaining = [node for node in health.nodes if not node.is_down]
     outdated = restarts.list_outdated(desired, _observed_nodes((node.node_id for node in remaining), observed))
@@ -353,7 +352,8 @@ def _plan_full_restart(desired: DesiredCluster, observed: ObservedCluster, healt
     """Stop all nodes. A change that needs them all to start again does not begin while one is missing."""
     nodes = restarts.list_to_stop_together(desired, observed)
     has_begun = all(node.stopping for node in nodes)
-    if desired.waits_for_all_cells and health.missing_nodes and not has_begun and not any(it.is_single for it in nodes):
+    missing = health.missing_nodes if desired.requires_data else health.missing_for_restore
+    if desired.may_roll_back and missing and not has_begun and not any(it.is_single for it in nodes):
         return Wait(StepKind.STOP_ENGINE)
     return _stop_nodes(nodes, StepKind.STOP_ENGINE)
 
@@ -400,9 +400,8 @@ def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[
 def _next_to_start(absent: NodeIds, desired: DesiredCluster, observed: ObservedCluster, health: Health) -> NodeIds:
     """Return the nodes to start now.
 
-    A region starts all of them or none. In a running cluster, nodes that have exited therefore go before new ones, for
-    which there may be no capacity. A cell that has to wait for its next start does not hold up the others,
-    and neither does a node that is down.
+    A region without capacity for all of them starts none. In a running cluster, nodes that have exited therefore go
+    before new ones. Neither a node that is down nor a cell that has to wait for its next start holds up the others.
     """
     absent = tuple(node_id for node_id in absent if node_id not in health.down_nodes) or absent
     absent = tuple(it for it in absent if cell_of(desired.size, it) not in desired.delayed_cells) or absent
@@ -425,93 +424,3 @@ def _stop_nodes(nodes: list[ObservedNode], step: StepKind) -> Action:
     if in_grace_period:
         return Wait(step)
     return StopEngine(tuple(node.node_id for node in nodes), step)
-
-
-def simulate(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKind, ...]:
-    """Return the remaining steps, by running the planner against the expected result of each action."""
-    steps: list[StepKind] = []
-    while action := next_action(desired, observed):
-        if not steps or steps[-1] is not action.step:
-            steps.append(action.step)
-        if isinstance(action, FinishDeletion):
-            break
-        observed = expected_after(action, desired, observed)
-    return tuple(steps)
-
-
-def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
-    """Return the state that should be observed once the action has succeeded."""
-    # Assume that a data loss is resolved. No action succeeds before that, so a simulation would never end.
-    observed = replace(observed, data_loss=None)
-    match action:
-        case StartEngine():
-            return _after_start(action.node_ids, desired, observed)
-        case StopEngine():
-            nodes = _with_stopped(observed.nodes, action.node_ids)
-            all_stopped = not any(node.running for node in nodes)
-            return replace(observed, nodes=nodes, available=not all_stopped and observed.available)
-        case SetFreeze():
-            number = desired.placement.frozen_for
-            nodes = tuple(replace(node, frozen_for=number, is_frozen=bool(number)) for node in observed.nodes)
-            return replace(observed, nodes=nodes)
-        case RepairDrift():
-            return replace(observed, drift="")
-        case RetireNodes():
-            return replace(
-                observed, nodes=tuple(node for node in observed.nodes if node.node_id not in action.node_ids)
-            )
-        case RemoveCluster() | FinishDeletion():
-            return ObservedCluster(release=observed.release)
-        case _:
-            return _after_step(action.step, desired, observed)
-
-
-def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
-    before = _observed_nodes(node_ids, observed)
-    others = [node for node in observed.nodes if node.node_id not in node_ids]
-    started = [
-        ObservedNode(node_id, running=True, digest=desired.digest, release=desired.release.version)
-        for node_id in node_ids
-    ]
-    is_upgraded = any(node.release not in ("", desired.release.version) for node in before)
-    is_restored = any(not node.has_desired_data for node in before)
-    # With several nodes, an upgrade keeps no copy of the data. A copy would lack what the others acknowledge later.
-    keeps_copy = is_restored or (is_upgraded and desired.size.nodes == 1)
-    return replace(
-        observed,
-        exists=True,
-        nodes=tuple(sorted([*others, *started], key=lambda node: node.node_id)),
-        drift="",
-        available=observed.available and bool(others),
-        keeps_previous=observed.keeps_previous or keeps_copy,
-    )
-
-
-def _with_stopped(nodes: Iterable[ObservedNode], stopped_ids: NodeIds) -> tuple[ObservedNode, ...]:
-    """Return all nodes as they are observed once those with these ids have stopped."""
-    updated = []
-    for node in nodes:
-        if node.node_id in stopped_ids:
-            updated.append(replace(node, running=False, stopping=False, responds=False, healthy=False))
-        else:
-            updated.append(node)
-    return tuple(updated)
-
-
-def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
-    stopping_ids = tuple(node.node_id for node in observed.nodes if node.stopping)
-    match step:
-        case StepKind.PREPARE_RELEASE:
-            return replace(observed, release=ReleaseState.READY)
-        case StepKind.RESTORE_DATA:
-            return replace(observed, data=TaskState.DONE)
-        case StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART:
-            nodes = _with_stopped(observed.nodes, stopping_ids)
-            healthy = tuple(replace(node, healthy=node.running, responds=node.running) for node in nodes)
-            return replace(observed, nodes=healthy, available=True, open_partitions=desired.size.partitions)
-        case StepKind.TAKE_BACKUP:
-            return replace(observed, backup=TaskState.DONE)
-        case StepKind.DISCARD_PREVIOUS:
-            return replace(observed, keeps_previous=False)
-        case _:
-            return replace(observed, nodes=_with_stopped(observed.nodes, stopping_ids))

@@ -20,7 +20,7 @@ from django.utils.text import Truncator, smart_split, unescape_string_literal
 from django.views.decorators.http import require_POST
 
 from common.errors import Permanent, Temporary
-from provisioning import conditions, planner, reconciler, selectors, workqueue
+from provisioning import conditions, forecast, reconciler, selectors, workqueue
 from provisioning.admin import status
 from provisioning.admin.actions import SuspensionFilter
 from provisioning.admin.nodes import describe_nodes
@@ -364,7 +364,7 @@ class ClusterAdmin(OperatorAdmin):
             return TemplateResponse(request, "admin/provisioning/cluster/recorded_preview.html", context)
         context |= {
             "next_action": STEP_TITLES[action.step] if action else "",
-            "steps": [STEP_TITLES[step] for step in planner.simulate(inputs.desired, observed)],
+            "steps": [STEP_TITLES[step] for step in forecast.list_steps(inputs.desired, observed)],
             "tables": [
                 ("Desired state", _desired_rows(inputs.desired)),
                 ("Observed state", sorted(asdict(observed).items())),

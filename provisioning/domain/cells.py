@@ -5,6 +5,7 @@ Cells are equal, and numbered from 1. Node ids and partitions count through the 
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from math import ceil
 from typing import Protocol
 
@@ -54,3 +55,14 @@ def partitions_of(size: Layout, cell: int) -> range:
 def count_cells(size: Layout, partitions: int) -> int:
     """Return how many of the size's cells have any of the first `partitions` partitions."""
     return min(size.cells, ceil(partitions * size.cells / size.partitions))
+
+
+def count_majorities(size: Layout, node_ids: Collection[int]) -> int:
+    """Return in how many cells these nodes hold a majority of the replicas."""
+    counts = (sum(node_id in node_ids for node_id in log_nodes_of(size, cell)) for cell in list_cells(size))
+    return sum(count > size.replication_factor // 2 for count in counts)
+
+
+def is_majority_of_each_cell(size: Layout, node_ids: Collection[int]) -> bool:
+    """Return whether any node that asks its cell's majority hears from one of these nodes."""
+    return count_majorities(size, node_ids) == size.cells

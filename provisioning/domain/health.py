@@ -11,7 +11,7 @@ from dataclasses import asdict, dataclass, replace
 from enum import StrEnum, auto
 from typing import Any
 
-from provisioning.domain.cells import cell_of, list_cells, log_nodes_of
+from provisioning.domain.cells import cell_of
 from provisioning.domain.data_loss import name_nodes
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ObservedNode
 
@@ -52,6 +52,7 @@ class NodeHealth:
         unhealthy_seconds: for how long it has been short of room, or for how long it has not served.
         may_hold_only_copy: as in `ObservedNode`, from its last response.
         has_just_stopped: it served in the previous observation, and does not run now.
+        is_new: a resize has added it, and it has never served.
     """
 
     node_id: int
@@ -64,6 +65,7 @@ class NodeHealth:
     unhealthy_seconds: float = 0.0
     may_hold_only_copy: bool = False
     has_just_stopped: bool = False
+    is_new: bool = False
 
     @property
     def is_down(self) -> bool:
@@ -112,6 +114,16 @@ class Health:
         return tuple(node.node_id for node in self.nodes if node.is_missing or node.state is NodeState.UNREACHABLE)
 
     @property
+    def missing_for_restore(self) -> tuple[int, ...]:
+        """The missing nodes, except those that report lost records. They run, and a restore is their cure."""
+        cured = {
+            node.node_id
+            for node in self.nodes
+            if node.state is NodeState.FAULTY and node.may_hold_only_copy and node.run
+        }
+        return tuple(node_id for node_id in self.missing_nodes if node_id not in cured)
+
+    @property
     def down_nodes(self) -> tuple[int, ...]:
         """The nodes that have been missing for longer than a restart takes."""
         return tuple(node.node_id for node in self.nodes if node.is_down)
@@ -154,7 +166,9 @@ def assess(
         node = _assess_node(desired, observed, observed.node(node_id))
         if node_id in earlier:
             node = _with_past(node, earlier[node_id], elapsed_seconds)
-        elif previous.serves and not earlier:
+        elif earlier:
+            node = replace(node, is_new=observed.node(node_id) not in observed.nodes)
+        elif previous.serves:
             # Releases before 0.5.0 stored no nodes.
             node = replace(node, has_served=True)
         nodes.append(node)
@@ -208,7 +222,7 @@ def _with_past(node: NodeHealth, before: NodeHealth, elapsed_seconds: float) -> 
     if not node.state.is_serving:
         added_seconds = elapsed_seconds if node.is_missing and before.is_missing else 0.0
         node = replace(node, missing_seconds=before.missing_seconds + added_seconds)
-        node = replace(node, has_just_stopped=before.state.is_serving and not node.run)
+        node = replace(node, has_just_stopped=before.state.is_serving and not node.run, is_new=before.is_new)
     is_unhealthy_as_before = node.state.is_serving == before.state.is_serving and {
         NodeState.HEALTHY,
         NodeState.STOPPED,
@@ -216,10 +230,3 @@ def _with_past(node: NodeHealth, before: NodeHealth, elapsed_seconds: float) -> 
     if is_unhealthy_as_before:
         node = replace(node, unhealthy_seconds=before.unhealthy_seconds + elapsed_seconds)
     return node
-
-
-def is_minority(desired: DesiredCluster, node_ids: Collection[int]) -> bool:
-    """Return whether these nodes are too few to serve any cell by themselves."""
-    size = desired.size
-    counts = (sum(node_id in node_ids for node_id in log_nodes_of(size, cell)) for cell in list_cells(size))
-    return all(count <= size.replication_factor // 2 for count in counts)

@@ -66,7 +66,7 @@ def next_in_intact_cell(desired: DesiredCluster, observed: ObservedCluster) -> O
     Each cell has its own majority, so a rollback, a revocation or a repair need not wait for another cell. A change
     that can be rolled back does wait, because it may be what has broken that cell.
     """
-    if desired.size.cells == 1 or desired.waits_for_all_cells or needs_full_restart(desired, observed):
+    if desired.size.cells == 1 or desired.may_roll_back or desired.is_stalled or needs_full_restart(desired, observed):
         return None
     nodes = list_due_nodes(desired, observed)
     if any(_is_about_to_restart(desired, observed, node) for node in nodes):
@@ -125,7 +125,7 @@ def next_to_revoke(desired: DesiredCluster, observed: ObservedCluster, health: H
 
     A change that can be rolled back goes first, because it may be what keeps a node down.
     """
-    if not desired.is_revoking or desired.waits_for_all_cells:
+    if not desired.is_revoking or desired.may_roll_back or desired.is_stalled:
         return None
     if not health.serves or not all(node.state.is_serving or node.is_down for node in health.nodes):
         return None

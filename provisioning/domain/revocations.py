@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
-from provisioning.domain.cells import Layout, list_cells, log_nodes_of
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster, ObservedNode
 
@@ -27,12 +24,6 @@ def has_token_version(desired: DesiredCluster, node: ObservedNode) -> bool:
     if supports(node.release, Feature.LIVE_REVOCATION):
         return (node.revoked_below_version or 0) >= desired.revocation.version
     return node.digest == desired.digest
-
-
-def is_majority_of_each_cell(size: Layout, node_ids: Collection[int]) -> bool:
-    """Return whether any node that asks its cell's majority hears from one of these nodes."""
-    counts = (sum(node_id in node_ids for node_id in log_nodes_of(size, cell)) for cell in list_cells(size))
-    return all(count > size.replication_factor // 2 for count in counts)
 
 
 def _can_be_told(desired: DesiredCluster, node: ObservedNode) -> bool:

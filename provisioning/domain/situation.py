@@ -185,14 +185,6 @@ class BackupSituation:
 
 
 @dataclass(frozen=True, slots=True)
-class Deadline:
-    """When an operation's current step must end, and the steps whose time has already started."""
-
-    at: datetime | None = None
-    timed_steps: tuple[str, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
 class Attempts:
     """What the reconciler has tried on a cluster so far. `now` is the database's time.
 

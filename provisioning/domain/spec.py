@@ -175,7 +175,8 @@ class DesiredCluster:
         loss_accepted_cell: the cell that this decision was about.
         new_cells: how many of the last cells a resize is still adding. A change restarts nothing.
         delayed_cells: the cells that were started too recently to start again now.
-        waits_for_all_cells: no node is replaced while any cell is broken, as in a change that may be rolled back.
+        may_roll_back: a rollout or a resize is not final yet.
+        is_stalled: a permanent failure waits for a user, so no node is stopped for a change.
         is_resizing: a resize is open, which is complete only when all partitions take instances.
         gains_room: that resize gives each node more memory or disk, and less of neither.
         succeeds_with_majority: the open change, if there is one, does not wait for nodes that are down or short.
@@ -206,7 +207,8 @@ class DesiredCluster:
     loss_accepted_cell: int = FIRST_CELL
     new_cells: int = 0
     delayed_cells: frozenset[int] = frozenset()
-    waits_for_all_cells: bool = False
+    may_roll_back: bool = False
+    is_stalled: bool = False
     is_resizing: bool = False
     gains_room: bool = False
     succeeds_with_majority: bool = False

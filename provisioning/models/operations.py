@@ -9,6 +9,7 @@ from django.db import models
 from django.db.models import Q
 from django.db.models.functions import Now
 
+from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import (
     OPEN_STATES,
     OperationKind,
@@ -17,7 +18,6 @@ from provisioning.domain.enums import (
     StepState,
     label_of,
 )
-from provisioning.domain.situation import Deadline
 from provisioning.models.choices import choices_of
 from provisioning.models.clusters import Cluster
 from provisioning.policy.kinds import SIDE_KINDS

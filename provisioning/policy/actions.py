@@ -355,7 +355,7 @@ def _lost_node_before_restore(known: Reconciliation) -> Permanent | None:
     if not known.is_rollout or known.desired.requires_data or known.attempts.rollout_deadline is not None:
         return None
     health, observed = known.health, known.observed
-    lost = [it for it in health.missing_nodes if it in health.down_nodes or not observed.node(it).running]
+    lost = [it for it in health.missing_for_restore if it in health.down_nodes or not observed.node(it).running]
     if not lost or any(node.has_desired_data and node.running for node in observed.nodes):
         return None
     if StepKind.STOP_ENGINE in known.attempts.tried_steps:

@@ -55,8 +55,11 @@ def _node_refusal(declared: Declaration, situation: Situation, cured_nodes: Coll
     return None
 
 
-def _list_missing(declared: Declaration, situation: Situation) -> list[int]:
+def _list_missing(declared: Declaration, situation: Situation) -> tuple[int, ...]:
     """Return the missing nodes, except one that the open change may just be restarting. A restore would end that."""
     health = situation.health
-    is_changing = is_change(situation.operation) and not declared.reads_backup
-    return [node_id for node_id in health.missing_nodes if not is_changing or node_id in health.down_nodes]
+    if declared.reads_backup:
+        return health.missing_for_restore
+    if is_change(situation.operation):
+        return tuple(node_id for node_id in health.missing_nodes if node_id in health.down_nodes)
+    return health.missing_nodes

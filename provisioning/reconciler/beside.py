@@ -11,11 +11,12 @@ from dataclasses import replace
 from common.errors import Permanent, Temporary
 from provisioning import executor, planner, policy, services
 from provisioning import selectors as read
+from provisioning.domain.cells import is_majority_of_each_cell
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.health import NodeState
 from provisioning.domain.operator_notes import word_error
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.revocations import has_revoked, has_token_version, is_majority_of_each_cell
+from provisioning.domain.revocations import has_revoked, has_token_version
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import BackupFailed, Fenced
 from provisioning.planner import TakeBackup, Wait

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from provisioning import selectors as read
+from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.health import describe_missing
 from provisioning.domain.operator_notes import as_final
-from provisioning.domain.situation import Deadline
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import Fenced, NoCapacity, ReconcilePaused
 from provisioning.planner import DiscardPrevious
-from provisioning.policy.actions import rollout_error
+from provisioning.policy.actions import maintenance_or_pause, rollout_error
 from provisioning.policy.declaration import Declaration
 from provisioning.policy.kinds import ROLLOUT_TIMEOUT, declaration_of
 from provisioning.reconciler import delays, results
@@ -27,11 +27,14 @@ def apply_to_change(inputs: read.ReconcileInput, result: ReconcileResult) -> Rec
     if inputs.open_operation_id is None or result.has_failed or result.reverts_size:
         return result
     declared = declaration_of(inputs.situation.operation)
+    # The time starts again when an operator's maintenance or pause has ended.
+    if maintenance_or_pause(inputs.situation):
+        return result
     deadline = _renew(inputs.deadline, declared, inputs, result)
     can_roll_back = _can_roll_back(inputs, result)
-    if can_roll_back and deadline.at and inputs.row.rollout_deadline and not result.restarts_next_node(inputs):
+    if can_roll_back and deadline.at and inputs.rollout_deadline and not result.restarts_next_node(inputs):
         # From the first restart on, all steps share one limit.
-        deadline = replace(deadline, at=inputs.row.rollout_deadline)
+        deadline = replace(deadline, at=inputs.rollout_deadline)
     result = _with_deadline(inputs, result, deadline)
     if not _is_late(inputs, result):
         return result
@@ -52,6 +55,9 @@ def apply_beside(
 ) -> ReconcileResult:
     """Do the same for an operation that runs beside the open change."""
     declared = declaration_of(kind)
+    # A revocation keeps its deadline, so that operators learn that their maintenance keeps leaked tokens valid.
+    if declared.fails_when_late and maintenance_or_pause(inputs.situation):
+        return result
     result = _with_deadline(inputs, result, _renew(deadline, declared, inputs, result))
     if result.has_failed or not _is_late(inputs, result):
         return result
@@ -62,13 +68,12 @@ def apply_beside(
 
 def _renew(deadline: Deadline, declared: Declaration, inputs: read.ReconcileInput, result: ReconcileResult) -> Deadline:
     """Start a step's time when the operation first reaches it. A crash loop returns to its steps, and gains nothing."""
-    situation = inputs.situation
+    deadline = inputs.after_gap(deadline)
     step = result.step or (result.action.step if result.action else None)
     if inputs.is_in_undo_window and result.is_complete:
         step = StepKind.UNDO_WINDOW
     limit = declared.steps.get(step, ROLLOUT_TIMEOUT) if step else ROLLOUT_TIMEOUT
-    # The time starts again when an operator's maintenance or pause has ended.
-    if limit is None or situation.region.maintenance_since or situation.pause_reason:
+    if limit is None:
         return Deadline()
     if step is not None and step in declared.steps and step not in deadline.timed_steps:
         return Deadline(inputs.now + limit, (*deadline.timed_steps, step))
@@ -80,14 +85,14 @@ def _renew(deadline: Deadline, declared: Declaration, inputs: read.ReconcileInpu
 def _with_deadline(inputs: read.ReconcileInput, result: ReconcileResult, deadline: Deadline) -> ReconcileResult:
     seconds = result.due_in_seconds
     if seconds is not None and deadline.at is not None and deadline.at > inputs.now:
-        seconds = min(seconds, (deadline.at - inputs.now).total_seconds())
+        seconds = min(seconds, delays.MAX_BACKOFF_SECONDS, (deadline.at - inputs.now).total_seconds())
     return replace(result, deadline=deadline, due_in_seconds=seconds)
 
 
 def _is_late(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
     if result.is_complete or result.error_code == Fenced.code:
         return False
-    return result.deadline.at is not None and result.deadline.at <= inputs.now
+    return result.deadline.has_passed(inputs.now)
 
 
 def _can_roll_back(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:

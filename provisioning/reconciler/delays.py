@@ -69,11 +69,7 @@ QUARANTINE_SECONDS = 3600.0
 def after_action(action: Action, action_result: ActionResult, inputs: read.ReconcileInput) -> float:
     """Return the delay after an action. It is longer for slow actions."""
     if isinstance(action, RemoveCluster) and action_result is ActionResult.STARTED:
-        if (
-            inputs.deadline.at is not None
-            and inputs.deadline.at < inputs.now
-            and action.step in inputs.deadline.timed_steps
-        ):
+        if inputs.deadline.has_passed(inputs.now) and action.step in inputs.deadline.timed_steps:
             return MAX_BACKOFF_SECONDS
         if workqueue.is_watched(inputs.row.region_id):
             return REMOVE_WATCHED_RETRY_SECONDS
@@ -100,7 +96,7 @@ def adjust_to_health(result: ReconcileResult, inputs: read.ReconcileInput) -> fl
     if seconds is None or observed is None or not observed.running:
         return seconds
     health = inputs.assess(observed)
-    is_timed = inputs.open_operation_id is not None and (inputs.deadline.at or inputs.now) >= inputs.now
+    is_timed = inputs.open_operation_id is not None and not inputs.deadline.has_passed(inputs.now)
     if result.error_code:
         # One node's backoff must hide neither another's exit or hang, nor the time at which it counts as down.
         is_unsettled = any(not node.state.is_serving and not node.is_down for node in health.nodes)

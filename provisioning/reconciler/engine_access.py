@@ -23,10 +23,10 @@ from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
 from provisioning.backends.engine.client import NodeClient
-from provisioning.domain.cells import cell_of
+from provisioning.domain.cells import cell_of, is_majority_of_each_cell
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.revocations import has_token_version, is_majority_of_each_cell
+from provisioning.domain.revocations import has_token_version
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.models import Cluster, Operation
 from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine

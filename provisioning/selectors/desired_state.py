@@ -77,7 +77,7 @@ def desired_of(
         manifest=manifest_of(row),
         requires_data=row.requires_data,
         new_cells=_count_new_cells(row),
-        waits_for_all_cells=row.is_rolling_out or row.previous_size_id is not None,
+        may_roll_back=row.is_rolling_out or row.previous_size_id is not None,
         requested_restarts=row.requested_restarts,
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
         message_partitions=row.message_partitions if _has_grown(row) else 0,
@@ -161,7 +161,7 @@ def host_name_of(row: Cluster) -> str:
 
 
 def last_observed(row: Cluster) -> ObservedCluster:
-    """Rebuild the observed state from the row, to simulate steps without calling the region."""
+    """Rebuild the observed state from the row, to forecast steps without calling the region."""
     stored = conditions.from_json(row.conditions)
     desired = desired_of(row, lifecycle=Lifecycle.RUNNING)
     available = row.health.serves

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-from datetime import datetime
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
 
@@ -12,6 +12,7 @@ from django.db.models import Exists, F, OuterRef, Subquery
 from django.db.models.functions import Now
 
 from provisioning import conditions, policy
+from provisioning.domain.deadlines import MAX_GAP, Deadline, after_gap
 from provisioning.domain.enums import (
     OPEN_STATES,
     BackupState,
@@ -22,7 +23,7 @@ from provisioning.domain.enums import (
     StepKind,
 )
 from provisioning.domain.health import Health, assess
-from provisioning.domain.situation import Attempts, Deadline, Deletion, PendingResize, Situation
+from provisioning.domain.situation import Attempts, Deletion, PendingResize, Situation
 from provisioning.domain.spec import (
     DesiredCluster,
     ObservedCluster,
@@ -31,7 +32,7 @@ from provisioning.domain.start_backoff import StartBackoff
 from provisioning.models import Backup, Cluster, Operation, OperationStep
 from provisioning.models.operations import IS_SIDE_OPERATION
 from provisioning.policy.declaration import Undo
-from provisioning.policy.kinds import RELEASE_CHANGES, declaration_of
+from provisioning.policy.kinds import RELEASE_CHANGES, ROLLOUT_TIMEOUT, declaration_of
 from provisioning.selectors.desired_state import desired_of, lifecycle_at
 from provisioning.selectors.situations import situation_of
 
@@ -47,6 +48,7 @@ class ReconcileInput:
     open_operation_id: UUID | None
     deadline: Deadline
     side_operations: tuple[Operation, ...]
+    _assessed: list[tuple[ObservedCluster, Health]] = field(default_factory=list, init=False, repr=False, compare=False)
 
     @property
     def desired_by_change(self) -> DesiredCluster:
@@ -91,9 +93,29 @@ class ReconcileInput:
         previous = self.situation.health
         if observed is None:
             return Health(nodes=previous.nodes)
-        # The clock may have gone back.
-        elapsed_seconds = max(0.0, (self.now - (self.row.observed_at or self.now)).total_seconds())
-        return assess(self.desired, observed, previous, elapsed_seconds)
+        for known, health in self._assessed:
+            if known is observed:
+                return health
+        # The clock may have jumped in either direction.
+        gap = self.now - (self.row.observed_at or self.now)
+        elapsed = min(max(gap, timedelta(0)), MAX_GAP)
+        health = assess(self.desired, observed, previous, elapsed.total_seconds())
+        self._assessed.append((observed, health))
+        return health
+
+    def after_gap(self, deadline: Deadline) -> Deadline:
+        """Return a stored deadline as it stands now."""
+        if deadline.at is None:
+            return deadline
+        return replace(deadline, at=after_gap(deadline.at, reconciled_at=self.row.observed_at, now=self.now))
+
+    @property
+    def rollout_deadline(self) -> datetime | None:
+        """The row's `rollout_deadline` as it stands now. A retry may have renewed it since the last reconciliation."""
+        if self.row.rollout_deadline is None:
+            return None
+        moved = after_gap(self.row.rollout_deadline, reconciled_at=self.row.observed_at, now=self.now)
+        return min(moved, self.now + ROLLOUT_TIMEOUT)
 
     def with_observed(self, observed: ObservedCluster) -> policy.Reconciliation:
         """Return what the policy needs to judge an action."""
@@ -172,9 +194,9 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
     )
     deadline = Deadline(annotated.deadline_at, tuple(annotated.timed_steps or ()))
     inputs = ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id, deadline, side_operations)
-    if desired.size.cells > 1 and inputs.stall is not None:
-        # A stalled cluster stops no node, so such a plan would only keep its exited nodes from starting.
-        return replace(inputs, desired=replace(desired, waits_for_all_cells=True))
+    if inputs.stall is not None:
+        # A plan to stop a node would not be carried out, and would only keep exited nodes from starting.
+        return replace(inputs, desired=replace(desired, is_stalled=True))
     return inputs
 
 
@@ -191,6 +213,6 @@ def _gains_room(row: Cluster) -> bool:
     return row.previous_size is not None and row.size.has_more_room_than(row.previous_size)
 
 
-def _pending_backup(field: str) -> Subquery:
+def _pending_backup(name: str) -> Subquery:
     """Select a field of the cluster's pending backup. There is at most one."""
-    return Subquery(Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.PENDING).values(field)[:1])
+    return Subquery(Backup.objects.filter(cluster=OuterRef("pk"), state=BackupState.PENDING).values(name)[:1])

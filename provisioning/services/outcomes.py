@@ -8,10 +8,10 @@ from typing import Any
 
 from provisioning import planner
 from provisioning import selectors as read
+from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import (
     StepKind,
 )
-from provisioning.domain.situation import Deadline
 from provisioning.domain.spec import ObservedCluster, RestoreFault
 from provisioning.errors import (
     FormerEngineRestarted,

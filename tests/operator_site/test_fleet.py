@@ -17,7 +17,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.enums import PauseReason
 from provisioning.models import Cluster, Region, Release
 from provisioning.monitoring.survey import keep_survey
-from provisioning.services.reconcile_results import MAX_EXITS
+from provisioning.services.observed_state import MAX_EXITS
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent
 from tests.engine_releases import LATER_RELEASE

@@ -213,9 +213,7 @@ class FakeRegion:
             return replace(base, data=data)
         nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.nodes.items()))
         nodes = tuple(
-            replace(node, healthy=False, has_fault=True, lacks_memory=cluster.blocked[node.node_id].lacks_memory)
-            if node.node_id in cluster.blocked
-            else node
+            _as_blocked(node, cluster.blocked[node.node_id]) if node.node_id in cluster.blocked else node
             for node in nodes
         )
         nodes = tuple(replace(node, has_caught_up=cluster.has_caught_up) for node in nodes)
@@ -570,3 +568,10 @@ class FakeFormerEngines:
             self.region.former_engines[cluster_id] = after
         self.region._raise(verb, self.region.faults_after)
         return self.observe(cluster_id) == after
+
+
+def _as_blocked(node: ObservedNode, status: NodeStatus) -> ObservedNode:
+    node = replace(node, healthy=False, has_fault=True, lacks_memory=status.lacks_memory)
+    if status is NodeStatus.LOG_LOST_RECORDS:
+        return replace(node, run="first", may_hold_only_copy=True)
+    return node

@@ -25,6 +25,7 @@ from provisioning.domain.spec import (
     ReleaseState,
     TaskState,
 )
+from provisioning.forecast import list_steps
 from provisioning.planner import (
     Action,
     DiscardPrevious,
@@ -39,7 +40,6 @@ from provisioning.planner import (
     TakeBackup,
     Wait,
     next_action,
-    simulate,
 )
 from tests.provisioning.snapshots import HEALTHY, HEALTHY_NODE, NOTHING, RELEASE, SIZE, STOPPED, desired
 
@@ -344,19 +344,19 @@ REPLACED = (StepKind.STOP_ENGINE, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
 def test_simulation_returns_the_expected_steps(
     target: DesiredCluster, observed: ObservedCluster, steps: tuple[StepKind, ...]
 ) -> None:
-    assert simulate(target, observed) == steps
+    assert list_steps(target, observed) == steps
 
 
 def test_simulation_terminates_with_an_unknown_node_digest() -> None:
     unknown = observed_cluster(replace(up(0), digest="", healthy=False), up(1, healthy=False), up(2), available=False)
-    assert simulate(of_three(), unknown) == (StepKind.ROLLING_RESTART, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
+    assert list_steps(of_three(), unknown) == (StepKind.ROLLING_RESTART, StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
 
 
 def test_simulation_terminates_while_a_replaced_node_is_stopping() -> None:
     upgraded = replace(up(2, stopping=True), digest="later", release="1.2.1")
     replaced = observed_cluster(up(0), up(1), up(2, stopping=True, healthy=False))
-    assert simulate(of_three(audience="a/2"), replaced) == (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)
-    assert StepKind.STOP_ENGINE not in simulate(ROLLED_BACK, observed_cluster(up(0), up(1), upgraded))
+    assert list_steps(of_three(audience="a/2"), replaced) == (StepKind.ROLLING_RESTART, StepKind.AWAIT_HEALTHY)
+    assert StepKind.STOP_ENGINE not in list_steps(ROLLED_BACK, observed_cluster(up(0), up(1), upgraded))
 
 
 def test_the_digest_matches_that_of_running_engines() -> None:
@@ -411,7 +411,7 @@ def worlds(draw: st.DrawFn) -> tuple[DesiredCluster, ObservedCluster]:
 
 
 def world_after(action: Action, target: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
-    """Return the state after an action succeeds or a wait ends. Written independently of `planner.simulate`."""
+    """Return the state after an action succeeds or a wait ends. Written independently of `forecast.list_steps`."""
     nodes = {node.node_id: node for node in observed.nodes}
     match action:
         case StartEngine(node_ids):
@@ -487,7 +487,7 @@ def test_the_planner_converges_from_any_observed_state(
 
 @given(worlds())
 def test_simulation_terminates(world: tuple[DesiredCluster, ObservedCluster]) -> None:
-    steps = simulate(*world)
+    steps = list_steps(*world)
     assert len(steps) < 30
 
 

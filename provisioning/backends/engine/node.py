@@ -199,7 +199,7 @@ _STATUS_MESSAGES = {
         "Follow the runbook: “The log has lost records”.",
     ),
     NodeStatus.MAJORITY_LOST: "Most nodes have lost their data, so the cluster has stopped. An operator must act.",
-    NodeStatus.NO_RESPONSE: "The engine's process is running but is not responding yet.",
+    NodeStatus.NO_RESPONSE: "The engine's process is running but is not responding.",
     NodeStatus.UNKNOWN: "The engine reports a problem that this release of Flowplane does not know.",
 }
 

@@ -9,7 +9,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from provisioning import reconciler, workqueue
 from provisioning.errors import Unmanaged
-from provisioning.planner import simulate
+from provisioning.forecast import list_steps
 
 
 class Command(BaseCommand):
@@ -33,4 +33,4 @@ class Command(BaseCommand):
         except Unmanaged as error:
             raise CommandError(error.message) from error
         self.stdout.write(f"desired:  {inputs.desired}\nobserved: {observed}\nnext:     {action or 'none'}")
-        self.stdout.write("steps:    " + (" -> ".join(simulate(inputs.desired, observed)) or "none"))
+        self.stdout.write("steps:    " + (" -> ".join(list_steps(inputs.desired, observed)) or "none"))

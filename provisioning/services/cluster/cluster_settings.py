@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Any
 
 from common.errors import NotPermitted
-from provisioning import planner, policy
+from provisioning import forecast, policy
 from provisioning import selectors as read
 from provisioning.domain.enums import (
     OperationKind,
@@ -108,7 +108,7 @@ def _validate_archive_switch(row: Cluster, archive_days: int) -> tuple[StepKind,
     policy.enforce(policy.change_refusal(policy.Change.SET_ARCHIVE, read.load_situation(row, now_of(row))))
     before, previous = read.last_observed(row), row.archive_days
     row.archive_days = archive_days
-    steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
+    steps = forecast.list_steps(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
     row.archive_days = previous
     return steps
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from django.db.models import F
 from django.db.models.functions import Now
 
-from provisioning import planner
+from provisioning import forecast
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.layouts import GROWING_NUMBERS
@@ -67,7 +67,7 @@ def validate_rollback(operation: Operation, started: Collection[StepKind]) -> Ch
             setattr(row, name, value)
         steps: tuple[StepKind, ...] = ()
         if not _ENGINE_CHANGING_STEPS.isdisjoint(started):
-            steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
+            steps = forecast.list_steps(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
         fields |= {"start_attempts": 0, "start_after": None}
         return ValidatedChange(OperationKind(operation.kind), fields, changes, steps)
 

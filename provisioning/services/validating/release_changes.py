@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from provisioning import planner
+from provisioning import forecast
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.releases import data_format_of, version_order
@@ -37,7 +37,7 @@ def validate_release_change(kind: OperationKind, version: str, *, without_backup
         require_release(row.region, release.pk)
         before = replace(read.last_observed(row), release=guess_release_state(row.region, release))
         row.release = release
-        steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
+        steps = forecast.list_steps(read.desired_of(row, lifecycle=Lifecycle.RUNNING), before)
         row.release = previous
         if kind is OperationKind.DOWNGRADE:
             # An earlier release opens the data as it is, without a copy.

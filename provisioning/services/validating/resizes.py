@@ -10,7 +10,7 @@ from __future__ import annotations
 from copy import copy
 from typing import Any
 
-from provisioning import planner
+from provisioning import forecast
 from provisioning import selectors as read
 from provisioning.domain import layouts
 from provisioning.domain.data_loss import name_nodes
@@ -104,7 +104,7 @@ def plan_resize(row: Cluster, size: Size) -> ValidatedChange:
     proven = row.size_id if row.is_converting else row.previous_size_id or row.size_id
     resized = copy(row)
     resized.size, resized.previous_size_id = size, proven if row.was_healthy and proven != size.pk else None
-    steps = planner.simulate(read.desired_of(resized, lifecycle=Lifecycle(row.lifecycle)), read.last_observed(row))
+    steps = forecast.list_steps(read.desired_of(resized, lifecycle=Lifecycle(row.lifecycle)), read.last_observed(row))
     fields = {"size": size, "previous_size_id": resized.previous_size_id, "start_attempts": 0, "start_after": None}
     changes: dict[str, Any] = {"plan_type": [row.size_id, size.pk], **layouts.growth_of(row.layout, size)}
     return ValidatedChange(OperationKind.RESIZE, fields, changes, steps)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from provisioning import planner
+from provisioning import forecast
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, OperationState, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
@@ -29,7 +29,7 @@ def validate_revoke_access(row: Cluster) -> ValidatedChange:
     has_older_nodes = not all(supports(release, Feature.LIVE_REVOCATION) for release in _list_possible_releases(row))
     row.audience = revoke_all_tokens(row.audience_id, names_credentials=has_older_nodes)
     version = row.audience.token_version
-    steps = planner.simulate(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
+    steps = forecast.list_steps(read.desired_of(row, lifecycle=Lifecycle(row.lifecycle)), before)
     if row.lifecycle == Lifecycle.RUNNING:
         steps = (StepKind.DELIVER_REVOCATION, *(steps if has_older_nodes else ()))
     return ValidatedChange(OperationKind.REVOKE_ACCESS, {}, {"access_epoch": [version - 1, version]}, steps)

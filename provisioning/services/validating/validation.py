@@ -14,7 +14,7 @@ from django.db.models import Count, Max, Model, Q
 from billing import entitlements
 from billing.selectors.arrears import refuse_if_in_arrears
 from common.errors import NotFound
-from provisioning import executor, planner, policy
+from provisioning import executor, forecast, policy
 from provisioning import selectors as read
 from provisioning.domain import layouts
 from provisioning.domain.enums import (
@@ -277,7 +277,7 @@ def simulate_creation(row: Cluster) -> tuple[StepKind, ...]:
     observed = ObservedCluster(
         release=guess_release_state(row.region, row.release), data=TaskState.ABSENT if row.timeline else TaskState.DONE
     )
-    return planner.simulate(read.desired_of(row, lifecycle=Lifecycle.RUNNING), observed)
+    return forecast.list_steps(read.desired_of(row, lifecycle=Lifecycle.RUNNING), observed)
 
 
 def guess_release_state(region: Region, release: Release) -> ReleaseState:
@@ -319,7 +319,7 @@ def validate_restart(row: Cluster) -> ValidatedChange:
     require_health(row, OperationKind.RESTART, cured_nodes=reachable)
     count = row.requested_restarts + 1
     desired = replace(read.desired_of(row, lifecycle=Lifecycle.RUNNING), requested_restarts=count)
-    fields, steps = {"requested_restarts": count}, planner.simulate(desired, read.last_observed(row))
+    fields, steps = {"requested_restarts": count}, forecast.list_steps(desired, read.last_observed(row))
     return ValidatedChange(OperationKind.RESTART, fields, describe_changes(row, fields), steps)
 
 
@@ -362,7 +362,7 @@ def validate_restore(actor: Actor, backup_id: UUID) -> ChangeValidator:
             "previous_release": None,
             **rollouts.START_FIELDS,
         }
-        steps = planner.simulate(
+        steps = forecast.list_steps(
             read.desired_of(row, lifecycle=Lifecycle.RUNNING), replace(before, data=TaskState.ABSENT, nodes=stale)
         )
         changes = {**describe_changes(row, fields), **describe_time(backup)}
@@ -417,7 +417,7 @@ def _lifecycle_before_deletion(row: Cluster) -> Lifecycle:
 
 
 def _simulate_lifecycle(row: Cluster, lifecycle: Lifecycle) -> tuple[StepKind, ...]:
-    return planner.simulate(read.desired_of(row, lifecycle=lifecycle), read.last_observed(row))
+    return forecast.list_steps(read.desired_of(row, lifecycle=lifecycle), read.last_observed(row))
 
 
 def describe_changes(row: Cluster, fields: Mapping[str, Any]) -> Changes:

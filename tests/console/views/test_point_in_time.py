@@ -296,7 +296,7 @@ def test_restoring_a_time_needs_the_name(browser: Browser, alice: Person, archiv
     response = session.post(url, {"generation": 1, "typed_name": "orders"}, follow=True)
     assert response.redirect_chain == [(page("cluster", archived.pk), 302)]
     assert "Restore to a point in time" in response.text
-    assert f"From the point in time {format_time(minute(30.5))}" in words_of(response.content)
+    assert f"Being restored from the point in time {format_time(minute(30.5))}" in words_of(response.content)
     operation = Operation.objects.get(kind=OperationKind.RESTORE_BACKUP)
     for url in (page("operation", operation.pk), page("audit")):
         assert format_time(minute(30.5)) in text_of(session, url)

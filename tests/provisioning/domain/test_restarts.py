@@ -59,7 +59,7 @@ def test_a_cell_restarts_one_node_at_a_time_whatever_the_other_waits_for(first, 
 
 @pytest.mark.parametrize("second", ["outdated outdated failing", "outdated failing failing"])
 def test_a_rollout_does_not_spread_from_a_failing_cell(second):
-    assert plan(observe(INTACT, second), replace(DESIRED, waits_for_all_cells=True)) is Wait
+    assert plan(observe(INTACT, second), replace(DESIRED, may_roll_back=True)) is Wait
 
 
 def test_a_lost_majority_keeps_only_its_own_cell_from_restarting():
@@ -76,5 +76,5 @@ def test_a_cell_that_waits_for_its_next_start_does_not_hold_up_the_other():
 
 def test_cells_that_restart_together_keep_serving_while_a_change_waits_for_a_stuck_node():
     single_nodes = replace(DESIRED, size=replace(SIZE, cells=2, nodes=2, partitions=2))
-    assert plan(observe("outdated", "stuck"), replace(single_nodes, waits_for_all_cells=True)) is Wait
+    assert plan(observe("outdated", "stuck"), replace(single_nodes, may_roll_back=True)) is Wait
     assert plan(observe("outdated", "stopping"), single_nodes) == (StopEngine, 0, 1)

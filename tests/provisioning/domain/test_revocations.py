@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from provisioning.domain.revocations import has_revoked, is_majority_of_each_cell, needs_restart_to_revoke
+from provisioning.domain.cells import is_majority_of_each_cell
+from provisioning.domain.revocations import has_revoked, needs_restart_to_revoke
 from provisioning.domain.spec import DesiredRelease, DesiredRevocation, ObservedNode
 from tests.provisioning.snapshots import SIZE, desired
 

@@ -52,3 +52,9 @@ def mend_nodes(world):
         if node.fault in (NodeFault.LOST_MACHINE, NodeFault.CANNOT_START):
             node.exit(has_crashed=False)
         node.fault = None
+
+
+def mend_regions(world):
+    """Bring the backup stores back."""
+    for region in world.regions.values():
+        region.is_store_down = False

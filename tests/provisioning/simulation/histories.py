@@ -7,12 +7,14 @@ from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
 from tests.provisioning.rows import put_on_former_engine
 from tests.provisioning.simulation import faults, requests
 from tests.provisioning.simulation.judge import Judge
+from tests.provisioning.simulation.world import HOUR
 
 _USUAL_REQUESTS = (
     *("create", "update", "suspend", "resume", "revoke_access", "restart", "back_up", "set_archive", "delete"),
     *("resize", "shrink", "reshape", "upgrade", "upgrade", "downgrade", "restore_backup", "restore_backup", "move"),
 )
 _FORMER_REQUESTS = ("start_new_engine", "stop_former", "delete_former")
+_DISTURBANCES = (*["fault"] * 4, "stop", "cancel", "request", "request", "back_up", "revoke_access", "retry")
 # Most of these pauses end in the middle of an operation.
 _PAUSES = (0, 0.1, 0.5, 1, 2, 3, 4, 6, 9, 45, 100)
 
@@ -46,7 +48,7 @@ def run_history(world, seed):
     judge = start_cluster(world, shape, release)
     if dice.random() < 0.04:
         give_former_engine(world)
-    if dice.random() < 0.6:
+    if dice.random() < 0.45:
         _cause_fault(world, dice)
         judge.come_to_rest()
     for _ in range(3):
@@ -59,6 +61,7 @@ def run_history(world, seed):
             return
     judge.follow_advice(" ".join(condition.message for condition in world.shown.conditions))
     faults.mend_nodes(world)
+    faults.mend_regions(world)
     judge.come_to_rest()
 
 
@@ -67,11 +70,11 @@ def _disturb_request(judge, dice):
     judge.send(_choose_request(world, dice))
     for _ in range(dice.randint(1, 3)):
         world.run(dice.choice(_PAUSES))
-        event = dice.choice(
-            ("fault", "fault", "fault", "cancel", "request", "request", "back_up", "revoke_access", "retry")
-        )
+        event = dice.choice(_DISTURBANCES)
         if event == "fault":
             _cause_fault(world, dice)
+        elif event == "stop":
+            world.stop_flowplane(HOUR)
         else:
             judge.send(_choose_request(world, dice) if event == "request" else event)
 

@@ -9,19 +9,21 @@ from dataclasses import dataclass, field
 
 from django.db import transaction
 
+from billing.models import UsageSpan
 from common.errors import ControlPlaneError
 from provisioning import selectors
 from provisioning.domain.cells import list_cells, log_nodes_of
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import BackupRef
-from provisioning.models import Operation
+from provisioning.models import Operation, Size
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from tests.provisioning.simulation.engines import NodeFault
 from tests.provisioning.simulation.requests import REQUESTS
 from tests.provisioning.simulation.world import HOUR, World
 
 REVOCATION_SECONDS = 10
+_WITHOUT_OUTAGE = ("update", "back_up", "create", "restart", "set_archive", "resize", "enlarge", "shrink")
 # What messages advise, and the requests with which a reader follows that. The first match counts.
 ADVICE = {
     "suspend the cluster, resize it, and resume it": ("suspend", "enlarge", "resume"),
@@ -41,6 +43,19 @@ class Judge:
     # By backup: what the cluster had when it was requested.
     _promised_work: dict = field(default_factory=dict)
     _revoked_tokens: list = field(default_factory=list)
+
+    def __post_init__(self):
+        self.world.on_end = self._check_effect
+
+    @property
+    def is_faultless(self):
+        """Whether nothing is wrong with the regions and the nodes, and any size has enough room."""
+        engine = self.world.engine
+        for region in self.world.regions.values():
+            if region.is_unreachable or region.is_store_down or region.crashing_release or not region.can_grow_disks:
+                return False
+        needs_room = engine.needed_memory_mib or engine.needed_disk_mib
+        return self.has_majority and not needs_room and not any(node.fault for node in engine.nodes.values())
 
     @property
     def has_majority(self):
@@ -98,6 +113,8 @@ class Judge:
         must_succeed = self._must_succeed(name)
         was_serving, outages = world.engine.serves, world.outages
         lacked_node = len(world.engine.serving_nodes) < world.row.size.nodes
+        was_faultless = self.is_faultless
+        has_replicas = world.row.size.replication_factor > 1
         operation = self.send(name)
         if operation is None:
             assert not must_succeed, f"{name} was refused, although each cell has a majority."
@@ -107,8 +124,10 @@ class Judge:
             assert shown.state == "succeeded", f"{name} did not succeed, although each cell has a majority."
         if was_serving and lacked_node and shown.state != "succeeded" and name not in ("delete", "cancel", "retry"):
             assert world.outages == outages, f"{name} stopped good nodes in vain."
-        if shown.state == "succeeded":
-            self._check_effect(shown)
+        if was_faultless and name not in ("cancel", "retry"):
+            assert shown.state == "succeeded", f"{name} did not succeed, although nothing is wrong."
+        if has_replicas and name in _WITHOUT_OUTAGE:
+            assert world.outages == outages, f"{name} interrupted a cluster with replicas."
         return shown
 
     def _must_succeed(self, name):
@@ -122,16 +141,28 @@ class Judge:
             return newest is not None and newest.release_id != region.crashing_release
         return name in ("revoke_access", "suspend", "resume")
 
-    def _check_effect(self, shown):
+    def _check_effect(self, operation_id):
+        """Check that a success is true at the moment at which it is reported."""
+        operation = Operation.objects.get(pk=operation_id)
+        if operation.state != "succeeded" or operation.cluster_id != self.world.cluster_id:
+            return
         row, engine = self.world.row, self.world.engine
         nodes = engine.serving_nodes.values()
-        if shown.kind == "suspend":
+        if operation.kind == "suspend":
             assert not engine.serves, "A suspended cluster serves."
-        if shown.kind in ("resume", "restore_backup", "continue") and row.lifecycle == "running":
-            assert engine.serves, f"{shown.kind} succeeded, but the cluster does not serve."
-        if shown.kind in ("upgrade", "downgrade"):
+        if (
+            operation.kind in ("resume", "restore_backup", "continue", "move", "recover", "restart")
+            and row.lifecycle == "running"
+        ):
+            assert engine.serves, f"{operation.kind} succeeded, but the cluster does not serve."
+        if operation.kind in ("upgrade", "downgrade"):
             assert all(node.release == row.release_id for node in nodes), "A node has another release."
-        if shown.kind == "resize":
+        if operation.kind == "restore_backup":
+            assert all(node.timeline == row.timeline for node in nodes), "A node serves the data from before a restore."
+        if operation.kind == "revoke_access":
+            for token in self._revoked_tokens:
+                assert not any(node.accepts(*token) for node in nodes), "A revocation succeeded too soon."
+        if operation.kind == "resize":
             assert all(node.disk_mib >= row.size.disk_mib for node in nodes), "A resize succeeded without its disk."
             assert all(node.settings.size.memory_mib == row.size.memory_mib for node in nodes), (
                 "A node was not resized."
@@ -168,6 +199,7 @@ class Judge:
         if world.row.deleted_at is None and world.row.release.is_managed:
             self._check_engine()
             self._check_status()
+            self._check_bill()
             self._check_backups()
 
     def _check_still_open(self, operation):
@@ -187,6 +219,10 @@ class Judge:
         if self.has_majority and row.lifecycle == "running":
             assert engine.serves, "Each cell has a majority, but the cluster does not serve."
             assert all(node.fault is not NodeFault.HUNG for node in engine.nodes.values()), "A node still hangs."
+            intact = {it for it, node in engine.nodes.items() if node.fault is None and it < row.size.nodes}
+            assert intact <= set(engine.serving_nodes), "A node without a fault does not serve."
+        if self.is_faultless and row.lifecycle == "running":
+            self._check_converged()
         if not engine.serves or world.region.is_unreachable:
             return
         assert row.lifecycle == "running", "A suspended or deleted cluster serves."
@@ -196,6 +232,22 @@ class Judge:
         replacing = row.operations.filter(kind__in=("restore_backup", "recover"))
         if not any(it.state != "failed" or "discarded" in it.error_message for it in replacing):
             assert world.acknowledged <= engine.current_work, "Acknowledged work is lost."
+
+    def _check_converged(self):
+        world = self.world
+        row, engine = world.row, world.engine
+        assert not row.operations.filter(state__in=OPEN_STATES), "An operation outlasts its cause."
+        assert set(engine.nodes) == set(range(row.size.nodes)), "The cluster has other nodes than its size."
+        for node in engine.nodes.values():
+            assert node.release == row.release_id, "A node has another release than its cluster shows."
+            assert node.settings.size.memory_mib == row.size.memory_mib, "A node has another size than its cluster."
+
+    def _check_bill(self):
+        world = self.world
+        for span in UsageSpan.objects.filter(resource=world.cluster_id, meter="running_time", until=None):
+            billed_mib = Size.objects.get(pk=span.size).disk_mib
+            disks_mib = [node.disk_mib for node in world.engine.serving_nodes.values()]
+            assert min(disks_mib, default=billed_mib) >= billed_mib, "A disk is billed that has not arrived."
 
     def _check_status(self):
         world = self.world

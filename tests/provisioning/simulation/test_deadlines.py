@@ -3,14 +3,14 @@
 import pytest
 
 from billing.models import UsageSpan
-from provisioning import services
+from provisioning import services, workqueue
 from provisioning.domain.enums import OperationKind
 from provisioning.models import Cluster, Operation
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services import regions
 from provisioning.services.operations import open_operation
 from tenants.models import Audience
-from tests.engine_releases import CURRENT_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
 from tests.provisioning.helpers import OPERATOR
 from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.engines import NodeFault
@@ -234,3 +234,57 @@ def test_a_growth_is_billed_only_with_its_disks(world, can_grow, state, billed):
 
     assert shown.state == state
     assert UsageSpan.objects.get(resource=world.cluster_id, meter="running_time", until=None).size == billed
+
+
+@pytest.mark.parametrize(
+    ("name", "seconds"), [("upgrade", 5), ("resize", 1.2), ("restart", 0.1), ("restore_backup", 0.1)]
+)
+def test_time_without_a_worker_does_not_count_against_a_deadline(world, name, seconds):
+    operation = start_cluster(world, "three").send(name)
+    world.run(seconds)
+
+    world.stop_flowplane(HOUR)
+
+    assert world.finish(operation).state == "succeeded"
+
+
+def test_a_deadline_passes_although_the_workers_are_always_late(world):
+    hold_up(world, "resize")
+
+    for _ in range(20):
+        world.stop_flowplane(HOUR)
+        world.run(1)
+
+    assert world.row.operations.get(kind="resize").state == "failed"
+
+
+def test_a_clock_that_goes_back_does_not_postpone_a_deadline(world):
+    _, operation = hold_up(world, "resize")
+
+    world.clock.set(world.clock.seconds - 24 * HOUR)
+    workqueue.enqueue(world.cluster_id)
+
+    assert world.finish(operation).state == "failed"
+
+
+def test_a_revocation_that_a_maintenance_holds_up_raises_an_alert(world):
+    judge = start_cluster(world, "three", OLDER_RELEASE)
+    regions.start_maintenance(actor=OPERATOR, slug="north")
+    operation = judge.send("revoke_access")
+
+    world.run(HOUR / 3)
+
+    assert list(OPERATOR_ALERTS["deadline"].select(Operation.objects.all())) == [operation]
+
+
+def test_a_size_whose_added_node_never_serves_is_not_kept(world):
+    judge = start_cluster(world, "three")
+    judge.send_at_rest("suspend")
+    world.finish(services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="five-3"))
+    resumption = judge.send("resume")
+    world.run(60, until=lambda: 4 in world.engine.nodes)
+
+    faults.cause(world, NodeFault.CANNOT_START, 4)
+
+    assert world.finish(resumption).state == "succeeded"
+    assert world.row.size_id == "three-3"

@@ -1,5 +1,6 @@
 """Runs Flowplane's worker, watch and clock beside simulated regions, from one event to the next."""
 
+from collections.abc import Callable
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import count
@@ -35,6 +36,8 @@ class World:
     # What the cluster has acknowledged, and how often it has stopped serving.
     acknowledged: set = field(default_factory=set)
     outages: int = 0
+    # Called with the id of each operation, at the moment at which a worker ends it.
+    on_end: Callable = lambda _operation_id: None
     _was_serving: bool = False
     _watched: dict = field(default_factory=dict)
     _numbers: count = field(default_factory=count)
@@ -75,8 +78,18 @@ class World:
             self._watch()
             if handle is None:
                 return
+            were_open = self.list_open_operations()
             handle()
+            for operation_id in were_open:
+                if operation_id not in self.list_open_operations():
+                    self.on_end(operation_id)
             self._watch()
+
+    def stop_flowplane(self, seconds):
+        """Let time pass for the engines alone."""
+        self.note(f"Flowplane is stopped for {seconds} s")
+        self.clock.set(self.clock.seconds + seconds)
+        self._watch()
 
     def finish(self, operation):
         """Run until an operation has ended or an hour has passed, and return it as users see it."""

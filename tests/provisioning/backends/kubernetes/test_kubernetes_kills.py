@@ -19,7 +19,7 @@ from provisioning import planner, services
 from provisioning.domain.enums import OperationState
 from provisioning.former.requests import delete_former_data, start_on_new_engine
 from provisioning.models import Cluster, Operation
-from provisioning.services import reconcile_results as recording
+from provisioning.services import observed_state
 from provisioning.services.cluster.clusters import restart_cluster
 from tests.engine_releases import LATER_RELEASE
 from tests.kubernetes import Kubernetes
@@ -105,7 +105,7 @@ def customers(region: DirectRegion, django_db_setup: None, django_db_blocker: Dj
 @pytest.fixture
 def broken_release(customers: Customers, monkeypatch: pytest.MonkeyPatch) -> None:
     """Make the next release fail to start. A missing image would be refused before any node stops."""
-    monkeypatch.setattr(recording, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_TIMEOUT)
+    monkeypatch.setattr(observed_state, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_TIMEOUT)
     customers.add_region(SLUG, replace(customers.region.direct, tags={LATER_RELEASE: FAILING_TAG}))
 
 
