@@ -38,7 +38,7 @@ async def keep_links(
     Raises:
         CannotRun: this node cannot listen, or `check`, which is called regularly, has raised it.
     """
-    server = await _listen(cells, own, identity_file)
+    server = await _listen(cells, own, _make_server_context(identity_file))
     tls = make_tls_context(identity_file)
     connecting = [asyncio.create_task(_stay_connected(cells, address, tls)) for address in earlier]
     try:
@@ -52,13 +52,16 @@ async def keep_links(
         await cells.close(_LAST_RESPONSES_SECONDS)
 
 
-async def _listen(cells: OtherCells, address: Address, identity_file: str) -> asyncio.Server:
+def _make_server_context(identity_file: str) -> ssl.SSLContext:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.minimum_version = ssl.TLSVersion.TLSv1_3
     tls.verify_mode = ssl.CERT_REQUIRED
     tls.load_verify_locations(identity_file)
     tls.load_cert_chain(identity_file)
+    return tls
 
+
+async def _listen(cells: OtherCells, address: Address, tls: ssl.SSLContext) -> asyncio.Server:
     def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         cells.attach(reader, writer)
 

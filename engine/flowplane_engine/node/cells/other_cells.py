@@ -65,7 +65,7 @@ class OtherCells:
         self.partitions: dict[int, PartitionReport] = {}
         self.listeners: list[Callable[[], None]] = []
         self._layout = layout
-        self._links: set[_CellLink] = set()
+        self._links: list[_CellLink] = []
         self._by_node: dict[int, _CellLink] = {}
         self._handlers: dict[str, Callable[[bytes], Awaitable[bytes]]] = {}
         self._facts: dict[str, Callable[[], bytes]] = {}
@@ -185,7 +185,7 @@ class OtherCells:
         link = _CellLink()
         link.channel = Channel(reader, writer, lambda message: self._answer(link, message))
         link.channel.receiving.add_done_callback(lambda _: self._drop(link))
-        self._links.add(link)
+        self._links.append(link)
         link.channel.tell(_encode((_REPORT_TOPIC, self._encode_report())))
         return link.channel.receiving
 

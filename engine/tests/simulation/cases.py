@@ -1,0 +1,121 @@
+"""The workload: small processes in which messages, signals and deadlines compete, and the commands for them."""
+
+import json
+from dataclasses import dataclass
+from functools import cache
+
+from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.node.errors import Overloaded, Unavailable
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.protocol.refusals import Refused
+from tests.languages.bpmn import build as b
+
+REFUSALS = (Refused, Unavailable, Overloaded, CommandRejected)
+LONG_TTL = 600
+MAX_DEADLINE = 15
+
+_DEADLINE = b.timer("=duration(deadline)")
+_PAID = b.message("paid", "=id")
+_SENT = b.message("sent", "=id")
+
+
+def _race(event):
+    timeout = ["choose", b.catch("deadline", _DEADLINE), b.end("cancelled")]
+    return b.start(), b.event_gateway("choose"), b.catch("in-time", event), b.end(), timeout
+
+
+def _limit(activity, **options):
+    timeout = [b.boundary("deadline", activity.id, _DEADLINE, **options), b.end("late")]
+    return b.start(), activity, b.end(), timeout
+
+
+_BOTH = (b.start("begin"), b.catch("first", _PAID), b.catch("second", _SENT), b.end("done"))
+_CART = (
+    b.start(),
+    b.event_gateway("choose"),
+    b.catch("close", _SENT),
+    b.end(),
+    ["choose", b.catch("add", _PAID), "choose"],
+)
+# For each kind of case, its process and what clients send to it, in this order.
+KINDS = {
+    "wait": ((b.start(), b.catch("first", _PAID), b.end()), ["paid"]),
+    "cart": (_CART, ["paid", "paid", "paid", "sent"]),
+    "opened": ((b.start("start", b.message("open")), *_race(_PAID)[1:]), ["paid"]),
+    "gateway": (_race(_PAID), ["paid"]),
+    "signal": (_race(b.signal("=id")), ["signal"]),
+    "boundary": (_limit(b.receive_task("receive", _PAID)), ["paid"]),
+    "reminder": (_limit(b.receive_task("receive", _PAID), interrupting=False), ["paid"]),
+    "called": (_limit(b.call("call", "wait")), ["paid"]),
+    "successive": (_BOTH, ["paid", "sent"]),
+    "scope": (_limit(b.subprocess("both", *_BOTH)), ["paid", "sent"]),
+    "delayed": ((b.start(), b.catch("pause", _DEADLINE), b.catch("first", _PAID), b.end()), ["paid"]),
+}
+
+
+@dataclass(frozen=True)
+class Command:
+    """`action` is "start", "signal" or a message's name. `seconds` is a start's deadline, or a time to live."""
+
+    case: str
+    number: int
+    action: str
+    seconds: int
+    at: float
+
+    @property
+    def name(self):
+        return f"{self.case}/{self.number}"
+
+    @property
+    def kind(self):
+        return self.case.partition("-")[0]
+
+    async def send(self, cell):
+        variables = {"command": self.name}
+        if self.action == "signal":
+            request = gateway.BroadcastSignalRequest(signalName=self.case, variables=json.dumps(variables))
+            return await cell.call("BroadcastSignal", request)
+        if self.action != "start":
+            return await self._publish(cell, self.action, variables, self.seconds)
+        variables |= {"id": self.case, "deadline": f"PT{self.seconds}S"}
+        if self.kind == "opened":
+            return await self._publish(cell, "open", variables, 0)
+        return await cell.call("CreateProcessInstance", make_start(self.kind, variables))
+
+    async def _publish(self, cell, name, variables, ttl):
+        request = gateway.PublishMessageRequest(
+            name=name, correlationKey=self.case, timeToLive=ttl * 1000, variables=json.dumps(variables)
+        )
+        return await cell.call("PublishMessage", request)
+
+
+def make_start(process_id, variables):
+    return gateway.CreateProcessInstanceRequest(bpmnProcessId=process_id, version=-1, variables=json.dumps(variables))
+
+
+def plan_case(chance, kind, number, begins_at):
+    """Return the commands for one instance. A message may come before the start, or after the deadline."""
+    case = f"{kind}-{number}"
+    commands = [Command(case, 0, "start", chance.randint(1, MAX_DEADLINE), begins_at + 2)]
+    actions = KINDS[kind][1]
+    times = sorted(begins_at + chance.uniform(0, 12) for _ in actions)
+    for action, at in zip(actions, times, strict=True):
+        # The order of messages is promised only while they have time to live.
+        ttl = LONG_TTL if kind == "cart" else chance.choice([1, 4, LONG_TTL])
+        commands.append(Command(case, len(commands), action, ttl, at))
+    return commands
+
+
+@cache
+def _write_model(kind):
+    if kind == "job":
+        return b.process(b.start(), b.service_task("work", "job"), b.end(), process_id="job")
+    return b.process(*KINDS[kind][0], process_id=kind)
+
+
+async def deploy(cluster, kinds):
+    if "called" in kinds:
+        kinds = {*kinds, "wait"}
+    resources = [gateway.Resource(name=f"{kind}.bpmn", content=_write_model(kind)) for kind in sorted(kinds)]
+    await cluster.cells[1].call("DeployResource", gateway.DeployResourceRequest(resources=resources))

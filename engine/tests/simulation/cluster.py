@@ -1,0 +1,194 @@
+"""Cells of one real node each, in one process. Only clocks, randomness, sockets and log servers are replaced."""
+
+import asyncio
+import logging
+import random
+import re
+import tempfile
+from contextlib import ExitStack, contextmanager, nullcontext
+from pathlib import Path
+from unittest.mock import patch
+
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.exchange import joining
+from flowplane_engine.node.gateway import node_handlers
+from flowplane_engine.node.option_values import Address
+from flowplane_engine.node.partitions.capacity import Capacity
+from flowplane_engine.node.partitions.partition import Partition
+from flowplane_engine.node.partitions.single import SingleNode
+from flowplane_engine.node.settings import CellSettings
+from flowplane_engine.storage.disk import DataDisk
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.versions import Origin
+from flowplane_engine.support.clock import EngineClock
+from tests.simulation.disk import Disk, MemoryLogs
+from tests.simulation.loop import PROCESS, Process, VirtualLoop
+from tests.simulation.network import Network
+
+# A command carries its name in this variable, by which it is recognized in a partition and in a log.
+COMMAND_NAME = re.compile(rb'"command": ?"([^"]+)"')
+CALL_SECONDS = 12
+MAX_CLOCK_OFFSET = 0.02
+
+_begin = Partition.begin
+
+
+class SimulatedCapacity(Capacity):
+    """Has a shortage only if a fault sets one, and writes snapshots without a fork."""
+
+    shortage = None
+
+    def fork(self, work, rows):
+        return None
+
+
+class Cell:
+    """A machine with its disk, and the latest process of its node."""
+
+    def __init__(self, cluster, layout, path):
+        self.number = layout.cell
+        self.layout = layout
+        self.path = path
+        self.disk = Disk(cluster.chance, cluster.written)
+        self._cluster = cluster
+        self._clock_offset = cluster.chance.uniform(-MAX_CLOCK_OFFSET, MAX_CLOCK_OFFSET) if layout.cell_size else 0
+
+    def start(self):
+        self.process = Process(self.number, self._clock_offset)
+        self._cluster.processes.append(self.process)
+        self.process.make_context().run(self._start_node)
+
+    def _start_node(self):
+        self.path.mkdir(exist_ok=True)
+        folder = DataFolder(self.path, self.layout)
+        folder.open()
+        self.node = SingleNode(folder, self.disk, SimulatedCapacity(DataDisk(self.path), 0), EngineClock())
+        parts = [self.node]
+        if self.layout.cell_size:
+            addresses = tuple(Address("127.0.0.1", cell) for cell in self._cluster.cells)
+            settings = CellSettings(addresses, "secret")
+            parts.append(joining.CellExchange(self.node, settings, Origin(), may_be_emptied=False))
+        self.handlers = node_handlers(self.node)
+        self.tasks = [asyncio.create_task(part.run()) for part in parts]
+
+    def kill(self):
+        self.check_running()
+        self.process.is_frozen = True
+        self.process.is_dead = True
+        self._cluster.network.reset(self.number)
+
+    def check_running(self):
+        """Raise what has ended the node."""
+        for task in self.tasks:
+            if task.done():
+                task.result()
+
+    async def run(self, function, *arguments):
+        """Await a function in the node's process, for as long as a client would. Raises `Unavailable` after that."""
+        if self.process.is_dead:
+            raise Unavailable("The connection was refused.")
+        task = asyncio.create_task(function(*arguments), context=self.process.make_context())
+        try:
+            await asyncio.wait([task], timeout=CALL_SECONDS)
+        finally:
+            is_late = task.cancel()
+        if is_late:
+            task.add_done_callback(lambda _: task.cancelled() or task.exception())
+            raise Unavailable("The call has timed out.")
+        return task.result()
+
+    async def call(self, name, request):
+        return await self.run(self.handlers[name], request)
+
+
+class Cluster(logging.Handler):
+    """The cells, and what the judge needs to know of them.
+
+    Attributes:
+        executed_at: when a partition ran each named command. It may have been lost before it was on disk.
+        story: the faults and the nodes' log lines.
+    """
+
+    def __init__(self, seed, folder, cells, cell_size):
+        super().__init__()
+        self.loop = VirtualLoop()
+        self.chance = random.Random(f"machines {seed}")
+        self.network = Network(self.chance)
+        self.written = []
+        self.processes = []
+        self.executed_at = {}
+        self.story = []
+        self.cells = {}
+        for cell in range(1, cells + 1):
+            layout = Layout(cells * cell_size, cell=cell, cell_size=cell_size if cells > 1 else 0)
+            self.cells[cell] = Cell(self, layout, folder / str(cell))
+        self.layout = self.cells[1].layout
+
+    def note(self, text):
+        self.story.append(f"{self.loop.time():8.3f}  {text}")
+
+    def emit(self, record):
+        line = f"cell {PROCESS.get().cell}: {record.getMessage()}"
+        self.note(line)
+        if record.levelno >= logging.ERROR:
+            self.loop.failures.append(line)
+
+    async def start(self):
+        for cell in self.cells.values():
+            cell.start()
+        await asyncio.sleep(1)
+
+    def list_replacements(self):
+        loop = self.loop
+
+        def begin(partition, command, *arguments, **options):
+            result = _begin(partition, command, *arguments, **options)
+            for value in (*arguments, *options.values()):
+                if isinstance(value, bytes) and (name := COMMAND_NAME.search(value)):
+                    self.executed_at[name[1].decode()] = loop.time()
+            return result
+
+        return {
+            "time.monotonic": loop.time,
+            "time.time_ns": loop.read_wall_ns,
+            "time.clock_gettime_ns": lambda _: int(loop.time() * 1e9),
+            "secrets.randbits": self.chance.getrandbits,
+            "secrets.randbelow": self.chance.randrange,
+            "os.fsync": lambda _: None,
+            "asyncio.start_server": self.network.start_server,
+            "asyncio.open_connection": self.network.open_connection,
+            "flowplane_engine.support.idling.monotonic": loop.time,
+            "flowplane_engine.node.partitions.single.PrivateLogs": MemoryLogs,
+            "flowplane_engine.node.partitions.single.loading": nullcontext,
+            "flowplane_engine.node.partitions.partition.Partition.begin": begin,
+            "flowplane_engine.node.exchange.joining.make_link_identity": lambda *_: "",
+            "flowplane_engine.node.cells.links.make_tls_context": lambda _: None,
+            "flowplane_engine.node.cells.links._make_server_context": lambda _: None,
+        }
+
+
+def simulate(scenario, seed=0, cells=2, cell_size=1):
+    """Start a cluster, and return the result of the coroutine function `scenario`, which gets that cluster."""
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+        cluster = Cluster(seed, Path(folder), cells, cell_size)
+        for name, replacement in cluster.list_replacements().items():
+            stack.enter_context(patch(name, replacement))
+        stack.enter_context(_logging_to(cluster))
+        try:
+            cluster.loop.run_until_complete(cluster.start())
+            return cluster.loop.run_until_complete(scenario(cluster))
+        except Exception as error:
+            error.add_note("\n".join(cluster.story))
+            raise
+        finally:
+            for process in cluster.processes:
+                cluster.loop.thaw(process)
+            cluster.loop.run_until_complete(cluster.loop.cancel_others())
+
+
+@contextmanager
+def _logging_to(handler):
+    logger = logging.getLogger("flowplane_engine")
+    with patch.object(logger, "handlers", [handler]), patch.object(logger, "propagate", False):
+        yield

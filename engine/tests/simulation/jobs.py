@@ -1,0 +1,73 @@
+"""Jobs of one limited type, with a worker at each cell, and a person who changes the limit."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass
+from math import inf
+
+from flowplane_engine.core.records.requests import JobAmount
+from flowplane_engine.node.gateway import partition_handlers
+from flowplane_engine.node.gateway.own_protocol import NewJobLimit
+from flowplane_engine.node.gateway.protocol import gateway
+from tests.simulation.cases import REFUSALS, make_start
+
+TIMEOUT_MS = 4000
+
+
+@dataclass
+class LimitChange:
+    limit: JobAmount
+    sent_at: float
+    acknowledged_at: float = inf
+
+
+async def change_limit(cluster, limit):
+    change = LimitChange(limit, cluster.loop.time())
+    cluster.note(f"{limit} is sent")
+    with suppress(*REFUSALS):
+        await cluster.cells[1].call("SetJobLimit", NewJobLimit("job", limit))
+        change.acknowledged_at = cluster.loop.time()
+        cluster.note(f"{limit} is acknowledged")
+    return change
+
+
+async def add_jobs(cluster, partition, count):
+    """Start instances with one job each on a partition, and return the keys of those that are acknowledged."""
+    cell = cluster.cells[cluster.layout.find_cell(partition)]
+    create = partition_handlers(cell.node.replicas[partition].partition)["CreateProcessInstance"]
+    keys = []
+
+    async def add_one():
+        with suppress(*REFUSALS):
+            keys.append((await cell.run(create, make_start("job", {}))).processInstanceKey)
+
+    await asyncio.gather(*(add_one() for _ in range(count)))
+    return keys
+
+
+async def take_jobs(cell, wait_ms=-1, timeout_ms=TIMEOUT_MS):
+    request = gateway.ActivateJobsRequest(
+        type="job", worker="worker", timeout=timeout_ms, maxJobsToActivate=100, requestTimeout=wait_ms
+    )
+
+    async def poll():
+        return [job async for response in cell.handlers["ActivateJobs"](request) for job in response.jobs]
+
+    return await cell.run(poll)
+
+
+async def work(cell, chance):
+    """Take all that the limit allows, until this is cancelled."""
+
+    async def complete(job):
+        await asyncio.sleep(chance.uniform(0.1, 1))
+        with suppress(*REFUSALS):
+            await cell.call("CompleteJob", gateway.CompleteJobRequest(jobKey=job.key))
+
+    async with asyncio.TaskGroup() as tasks:
+        while True:
+            try:
+                for job in await take_jobs(cell, wait_ms=10_000):
+                    tasks.create_task(complete(job))
+            except REFUSALS:
+                await asyncio.sleep(1)

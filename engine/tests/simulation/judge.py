@@ -1,0 +1,96 @@
+"""Holds a run to the guarantees. Each rule yields its violations as sentences."""
+
+from itertools import product
+from math import inf
+
+from flowplane_engine.core.limits.share_division import count_room
+from flowplane_engine.core.partitioning import partition_of_message
+from tests.simulation.cluster import MAX_CLOCK_OFFSET
+
+# No order is promised within the clocks' difference.
+TIE_SECONDS = 2 * MAX_CLOCK_OFFSET + 0.01
+
+
+def find_violations(run):
+    return [*run.failures, *_find_losses(run), *_compare_paths(run), *_find_excess(run), *_find_stalls(run)]
+
+
+def describe(run, violations):
+    shape = f"Seed {run.seed} has {run.layout.cells} cells with {run.layout.cell_size} partitions each."
+    return "\n".join([shape, *violations, *run.story])
+
+
+def _find_losses(run):
+    for name in sorted(run.acknowledged - run.history.stored):
+        yield f"{name} was acknowledged, and is in no log."
+
+
+def _compare_paths(run):
+    for case in sorted({command.case for command in run.commands}):
+        found = run.history.instances[case]
+        expected = run.expected.instances[case]
+        if len(found) != len(expected):
+            yield f"{case} has {len(found)} instances, and {len(expected)} on one partition."
+        elif found:
+            yield from _compare_path(run, case, *found, *expected)
+
+
+def _compare_path(run, case, found, expected):
+    commands = [command for command in run.commands if command.case == case]
+    home = partition_of_message(case, run.layout.message_partitions)
+    needed = run.layout.all_partition_ids if commands[0].kind == "signal" else (found.partition, home)
+    path = expected.path
+    if run.lost_cell in map(run.layout.find_cell, needed):
+        # The instance may wait forever, but it must not go another way.
+        path = path[: len(found.path)]
+    if found.path != path and not _has_tie(commands, expected.deadlines):
+        sent = ", ".join(f"{it.action} ({it.seconds} s) at {it.at:.3f}" for it in commands)
+        yield (
+            f"{case} took another path on partition {found.partition}, with its messages on {home}: {sent}\n"
+            f"    cells:  {' '.join(found.path)}\n    oracle: {' '.join(expected.path)}"
+        )
+
+
+def _has_tie(commands, deadlines):
+    times = [command.at for command in commands]
+    starts = [command.at for command in commands if command.action == "start"]
+    signals = [command.at for command in commands if command.action == "signal"]
+    expiries = [command.at + command.seconds for command in commands if command.action not in {"start", "signal"}]
+    pairs = [*product(deadlines, times), *product(signals, starts), *product(expiries, times + deadlines)]
+    return any(abs(first - second) < TIE_SECONDS for first, second in pairs)
+
+
+def _list_possible_limits(run, since, until):
+    """Return the limits that may have been in force in a period. None stands for having no limit."""
+    limits = [None]
+    for change in run.limit_changes:
+        if change.acknowledged_at < since:
+            limits = []
+        if change.sent_at < until:
+            limits.append(change.limit)
+    return limits
+
+
+def _find_excess(run):
+    for activation in run.history.activations:
+        now = activation.began_at
+        limits = _list_possible_limits(run, now - TIE_SECONDS, now + TIE_SECONDS)
+        if None in limits:
+            continue
+        earlier = [it for it in run.history.activations if it.began_at <= now]
+        active = sum(it.ended_at > now + TIE_SECONDS for it in earlier)
+        if active > max(limit.concurrent or inf for limit in limits):
+            yield f"{active} jobs were active at {now:.3f}, despite {limits}."
+        limits = _list_possible_limits(run, now - 1 - TIE_SECONDS, now + TIE_SECONDS)
+        started = sum(it.began_at > now - 1 + TIE_SECONDS for it in earlier)
+        if None not in limits and started > max(limit.per_second or inf for limit in limits):
+            yield f"{started} jobs were activated in the second before {now:.3f}, despite {limits}."
+
+
+def _find_stalls(run):
+    is_too_small = any(count_room(it.limit, it.limit) < run.layout.partitions for it in run.limit_changes)
+    for partition, is_accepted in run.new_work.items():
+        if not is_accepted:
+            yield f"The healthy partition {partition} refuses new instances."
+        if run.waiting_jobs[partition] and not (run.lost_cell and is_too_small):
+            yield f"The healthy partition {partition} leaves {run.waiting_jobs[partition]} jobs waiting."

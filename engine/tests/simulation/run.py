@@ -1,0 +1,125 @@
+"""One seed: cells get commands under faults, and the oracle then gets those that took effect, at the same times."""
+
+import asyncio
+import random
+from contextlib import suppress
+from dataclasses import replace
+
+from flowplane_engine.core.records.requests import JobAmount
+from tests.simulation import faults, jobs
+from tests.simulation.cases import KINDS, REFUSALS, deploy, plan_case
+from tests.simulation.cluster import simulate
+from tests.simulation.history import History
+from tests.simulation.loop import sleep_until
+
+CASES = 14
+# The seconds of a run. Between the last two, only a lasting fault is left, and the healthy cells get new work.
+BEGINS_AT = 3
+FAULTS_END_AT = 40
+CALM_AT = 65
+ENDS_AT = 95
+
+
+class Run:
+    """Runs a seed, and keeps what the judge needs.
+
+    Attributes:
+        lost_cell: the cell with the fault that never ends, or None.
+        commands: those that took effect, with the times at which they did.
+        new_work: for each partition of a healthy cell, whether it has accepted an instance at `CALM_AT`.
+        waiting_jobs: how many jobs each of these partitions has left at the end.
+    """
+
+    def __init__(self, seed, kinds=tuple(KINDS), *, limits_jobs=True):
+        chance = self._chance = random.Random(seed)
+        cells, cell_size = chance.choice([(2, 1), (2, 1), (2, 2), (3, 1)])
+        self.seed = seed
+        self.lost_cell = chance.choice([None, chance.randint(1, cells)])
+        self.acknowledged = set()
+        self.limit_changes = []
+        self.new_work = {}
+        self.faults = 0
+        self._kinds = chance.sample(kinds, min(len(kinds), 3))
+        self._limits_jobs = chance.random() < 0.4 and limits_jobs
+        simulate(self._run_cells, seed, cells, cell_size)
+        self.expected = simulate(self._run_oracle, seed, cells=1)
+
+    async def _run_cells(self, cluster):
+        chance = self._chance
+        self.layout = cluster.layout
+        await deploy(cluster, [*self._kinds, "job"])
+        planned = []
+        for number in chance.sample(range(1000), CASES):
+            planned += plan_case(chance, chance.choice(self._kinds), number, chance.uniform(BEGINS_AT, FAULTS_END_AT))
+        workers = [asyncio.create_task(jobs.work(cell, chance)) for cell in cluster.cells.values()]
+        await asyncio.gather(
+            *(self._send(cluster, command) for command in planned),
+            *(self._disturb(cluster, cell) for cell in cluster.cells.values()),
+            *(self._give_work(cluster, partition) for partition in self.layout.all_partition_ids),
+            self._change_limits(cluster),
+            sleep_until(ENDS_AT),
+        )
+        for worker in workers:
+            assert not worker.done(), worker.result()
+        self._observe(cluster)
+        stored = [command for command in planned if command.name in self.history.stored]
+        self.commands = [replace(command, at=cluster.executed_at[command.name]) for command in stored]
+
+    def _observe(self, cluster):
+        self.written = list(cluster.written)
+        self.history = History(self.written)
+        self.story = list(cluster.story)
+        self.failures = list(cluster.loop.failures)
+        self.waiting_jobs = {}
+        for cell in cluster.cells.values():
+            cell.check_running()
+            if cell.number != self.lost_cell:
+                for state in cell.node.list_states():
+                    self.waiting_jobs[state.partition] = sum(queue.total for queue in state.ready_jobs.values())
+
+    async def _send(self, cluster, command):
+        await sleep_until(command.at)
+        cells = list(cluster.cells.values())
+        running = [cell for cell in cells if not cell.process.is_dead]
+        with suppress(*REFUSALS):
+            await command.send(self._chance.choice(running or cells))
+            self.acknowledged.add(command.name)
+
+    async def _disturb(self, cluster, cell):
+        chance = self._chance
+        await sleep_until(BEGINS_AT)
+        until = chance.uniform(BEGINS_AT, FAULTS_END_AT) if cell.number == self.lost_cell else FAULTS_END_AT
+        count = await faults.disturb(cluster, cell, chance, until)
+        self.faults += count
+        if cell.number == self.lost_cell:
+            await sleep_until(until)
+            next(faults.begin(cluster, cell, chance.choice(faults.LASTING)))
+            self.faults += 1
+
+    async def _give_work(self, cluster, partition):
+        if self._limits_jobs:
+            await sleep_until(self._chance.uniform(BEGINS_AT, FAULTS_END_AT))
+            await jobs.add_jobs(cluster, partition, 8)
+        if self.layout.find_cell(partition) != self.lost_cell:
+            await sleep_until(CALM_AT)
+            self.new_work[partition] = bool(await jobs.add_jobs(cluster, partition, 1))
+
+    async def _change_limits(self, cluster):
+        chance = self._chance
+        if not self._limits_jobs:
+            return
+        kinds = chance.choice([(1, 0), (1, 0), (0, 1), (1, 2)])
+        times = [0, chance.uniform(BEGINS_AT, FAULTS_END_AT), chance.uniform(BEGINS_AT, FAULTS_END_AT + 10)]
+        for at in sorted(chance.sample(times, chance.randint(1, 3))):
+            await sleep_until(at)
+            size = chance.choice([1, 2, 3, 4, 5, 7, 1000])
+            self.limit_changes.append(await jobs.change_limit(cluster, JobAmount(*(size * kind for kind in kinds))))
+
+    async def _run_oracle(self, cluster):
+        async def send(command):
+            await sleep_until(command.at)
+            await command.send(cluster.cells[1])
+
+        await deploy(cluster, self._kinds)
+        await asyncio.gather(*map(send, self.commands), sleep_until(ENDS_AT))
+        return History(cluster.written)
