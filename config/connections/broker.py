@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import socket
 import ssl
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -14,7 +15,13 @@ _SCHEMES = ("redis", "rediss", "redis+socket", "sentinel")
 _EXAMPLE = "redis://:password@host:6379/0"
 # A request must not wait for a broker that is down: the database holds the work, and a message only announces it.
 _TIMEOUTS = {"socket_connect_timeout": 1, "socket_timeout": 2}
-_TRANSPORT = {**_TIMEOUTS, "max_retries": 0}
+# A worker only waits for messages, so nothing else would tell it of a server that has gone without a word.
+_KEEPALIVE = {
+    getattr(socket, name): value
+    for name, value in {"TCP_KEEPIDLE": 4, "TCP_KEEPINTVL": 2, "TCP_KEEPCNT": 3, "TCP_USER_TIMEOUT": 10_000}.items()
+    if hasattr(socket, name)
+}
+_TRANSPORT = {**_TIMEOUTS, "max_retries": 0, "socket_keepalive": True, "socket_keepalive_options": _KEEPALIVE}
 _TLS_FILES = ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile")
 _TLS_TEXTS = (*_TLS_FILES, "ssl_ca_path", "ssl_ca_data", "ssl_ciphers", "ssl_password")
 _TLS = (*_TLS_TEXTS, "ssl_cert_reqs", "ssl_check_hostname")

@@ -27,6 +27,14 @@ _CHOICES = {
     "client_encoding": ("UTF8", "utf8", "UTF-8", "utf-8"),
 }
 _NUMBERS = ("connect_timeout", "keepalives", "tcp_user_timeout")
+# A server that fails over closes no connection, and by default the kernel would wait a quarter of an hour for it.
+_TIMEOUTS = {
+    "connect_timeout": "5",
+    "tcp_user_timeout": "10000",
+    "keepalives_idle": "4",
+    "keepalives_interval": "2",
+    "keepalives_count": "3",
+}
 _PARAMETER_IN_PATH = re.compile(r"=|[?&;]\s*ssl", re.IGNORECASE)
 _PASSWORD_IN_ROLE = re.compile(r"[:;]|^flowplane_(?:owner|app|system)[\s,=|]")
 
@@ -46,7 +54,7 @@ def read_database_url(text: str) -> dict[str, Any]:
         "password": url.password,
         "host": ",".join(host for host, _ in url.hosts),
         "port": ",".join(str(port or "") for _, port in url.hosts),
-        "connect_timeout": "5",
+        **_TIMEOUTS,
         **{name: value for name, value in url.parameters.items() if name != "ssl"},
         **_complete_tls(url),
     }
@@ -56,7 +64,7 @@ def read_database_url(text: str) -> dict[str, Any]:
         # libpq's default would accept a standby.
         parameters.setdefault("target_session_attrs", "primary")
     return {
-        "ENGINE": "django.db.backends.postgresql",
+        "ENGINE": "config.connections.postgresql",
         **{key: parameters[keyword] for key, keyword in _KEYWORDS.items()},
         "OPTIONS": {name: value for name, value in parameters.items() if name not in _KEYWORDS.values()},
         "ATOMIC_REQUESTS": True,

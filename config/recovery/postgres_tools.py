@@ -98,7 +98,9 @@ def _find(name: str, folder: Path | None, server_major: int) -> tuple[Path, int]
 
 def _address(database: Mapping[str, Any]) -> str:
     """Return the connection argument without the password, which a process list would show."""
-    return "--dbname=" + make_conninfo(**{**to_libpq(database), "password": None})
+    # This timeout also ends a connection whose server is too busy to read, as it can be while it loads a table.
+    patient = {"tcp_user_timeout": "300000"}
+    return "--dbname=" + make_conninfo(**{**to_libpq(database), **patient, "password": None})
 
 
 def _environment(database: Mapping[str, Any]) -> dict[str, str]:

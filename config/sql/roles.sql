@@ -54,6 +54,10 @@ ALTER ROLE flowplane_owner SET lock_timeout = '5s';
 ALTER ROLE flowplane_app SET idle_in_transaction_session_timeout = '30s';
 ALTER ROLE flowplane_system SET idle_in_transaction_session_timeout = '30s';
 
+-- Flowplane closes a connection on which it has waited too long. The server must then stop that statement too.
+ALTER ROLE flowplane_app SET client_connection_check_interval = '5s';
+ALTER ROLE flowplane_system SET client_connection_check_interval = '5s';
+
 SELECT 'CREATE DATABASE flowplane OWNER flowplane_owner ENCODING ''UTF8'' TEMPLATE template0'
 WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = 'flowplane')
 \gexec

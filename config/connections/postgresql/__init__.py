@@ -1,0 +1,1 @@
+"""Flowplane's database backend. Django looks for it in the module `base`."""
