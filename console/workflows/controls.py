@@ -25,6 +25,7 @@ _SHORTAGES = {
     "memory_full": "Memory is full, so new work is rejected and timers wait.",
     "disk_low": "A node’s disk is nearly full, so it rejects new work.",
     "disk_full": "A node’s disk is full, so it rejects all commands.",
+    "disk_for_keys": "The disk has little room left for idempotency keys. Without room, new instances are rejected.",
     "document_quota": "The quota for documents is nearly used up. Uploads beyond it are rejected.",
     "message_quota": "The quota for buffered messages is nearly used up, so those that nobody waits for are rejected.",
 }

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Self, assert_never
 
 from msgspec.structs import replace
 
-from flowplane_engine.core.commands import attachments, task_work
+from flowplane_engine.core.commands import attachments, start_keys, task_work
 from flowplane_engine.core.commands.added_partitions import add_partition, adopt_partition
 from flowplane_engine.core.commands.cluster_variables import adopt_variables, change_variable
 from flowplane_engine.core.commands.controls import adopt_controls, change_controls, purge_log
@@ -223,6 +223,9 @@ class Engine:
         Raises:
             DueItemFailed: an item failed partway.
         """
+        if self._tokens.budgets.memory_limits.refusal:
+            # No instance starts during a shortage, so keys that fill the disk would stay for ever.
+            start_keys.expire_keys(self._tokens)
         self._job_limits.note_due_check()
         self._due_items.process()
 
@@ -308,6 +311,10 @@ class Engine:
     def add_partition(self) -> None:
         """Add the next partition to the cluster. Only the first partition does this."""
         add_partition(self._tokens)
+
+    def spread_start_keys(self, settled: int) -> None:
+        """Leave the added partitions their share of new idempotency keys."""
+        start_keys.spread_keys(self._tokens, settled)
 
     def confirm_delivery(self, receiver: int, number: int, receiver_format: int = 1) -> None:
         """Forget the requests that the receiver has on disk, up to this number."""
@@ -423,9 +430,8 @@ class Engine:
             )
         self._tokens.budgets.check_start(process.id)
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
-        memory_limits = self._tokens.budgets.memory_limits
         if fingerprint:
-            self.state.start_keys.check_room(self.state.now, memory_limits.memory_bytes, self.state.message_partitions)
+            start_keys.admit_key(self._tokens)
         if ends_after:
             for element_id in ends_after:
                 find_element(process, element_id)

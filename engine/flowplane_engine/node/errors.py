@@ -15,6 +15,14 @@ class NotLeader(Exception):
     """A call has not reached its partition's leader, so nothing was done."""
 
 
+class KeyPassedOn(Exception):
+    """A start's idempotency key is new here, and belongs to a partition that was added. Nothing was done."""
+
+    def __init__(self, home: int) -> None:
+        super().__init__(home)
+        self.home = home
+
+
 class Overloaded(Exception):
     """A limit is reached, and nothing was done. The client may try again later."""
 

@@ -37,6 +37,7 @@ COPY_SETTINGS_ROUTE: Final = "POST /shared-settings/copy"
 REST_TARGET: Final = "v2/"
 NO_VIEW: Final = "This engine runs without a history (--view no)."
 MESSAGE_QUOTA: Final = "message_quota"
+KEY_ROOM: Final = "disk_for_keys"
 ATTACHMENT_QUOTA: Final = "document_quota"
 PRESENCE_SECONDS: Final = 5.0
 
@@ -149,6 +150,8 @@ class ResourceUse(msgspec.Struct):
     document_count: int = 0
     documents_size: int = 0
     cell_count: Annotated[int, about("Engines before 1.8.0 leave it out, and have one cell.", since="1.8.0")] = 1
+    idempotency_key_count: Annotated[int, about("The keys of the last day's starts.", since="1.9.0")] = 0
+    idempotency_key_room: Annotated[int, about("About how many more fit on the fullest disk.", since="1.9.0")] = 0
 
 
 class Progress(msgspec.Struct, tag="Progress"):

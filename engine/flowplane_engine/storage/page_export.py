@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from flowplane_engine.core.paging.page_rows import add_pages
+from flowplane_engine.core.state.snapshot import add_store
 from flowplane_engine.core.tables.snapshot_rows import read_tables
 from flowplane_engine.storage.page_file import PageFile
 from flowplane_engine.storage.paging import read_checkpoint
@@ -24,7 +24,7 @@ def export(folder: Path, position: int, data_format: int) -> None:
         checkpoint, head = read_checkpoint(file, snapshots)
         if checkpoint.position != position:
             raise SnapshotDamaged("the checkpoint has another position")
-        snapshots.write(position, lambda: add_pages(read_tables(head.state), file, checkpoint.totals))
+        snapshots.write(position, lambda: add_store(read_tables(head.state), file, checkpoint.totals))
         file.check_entries(checkpoint.entry_sum)
         # The previous snapshot is about to be the only fallback, and a start from a checkpoint has not read it.
         snapshots.load_newest()

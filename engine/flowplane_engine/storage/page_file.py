@@ -45,6 +45,9 @@ SELECT rank, key, key - distance FROM entries WHERE name = ? AND (rank, key) > (
 _SUM: Final = "SELECT coalesce(sum(name % ?1 + rank % ?1 + key % ?1 + (key - distance) % ?1), 0) FROM entries"
 # Longer than one of the node's own reads.
 _LOCK_SECONDS: Final = 0.05
+# Each partition has a cache of its own, so a small node with many partitions needs smaller ones.
+_MIN_CACHE_BYTES: Final = 256 * 1024
+_MAX_CACHE_BYTES: Final = 2000 * 1024
 _PRIME: Final = 2**31 - 1
 # With these errors, the system has refused something, and SQLite has found nothing wrong with the content.
 _REFUSALS: Final = (
@@ -73,13 +76,14 @@ class PageFile:
         damage_mark: exists once any process has found the file damaged.
     """
 
-    def __init__(self, folder: Path, *, is_read_only: bool = False) -> None:
+    def __init__(self, folder: Path, *, is_read_only: bool = False, cache_bytes: int = _MAX_CACHE_BYTES) -> None:
         self.entry_sum = 0
         self.damage_mark = folder / "damaged"
         self._folder = folder
         self._path = folder / "pages.db"
         self._journal = folder / "pages.db-wal"
         self._is_read_only = is_read_only
+        self._cache_blocks = min(max(cache_bytes, _MIN_CACHE_BYTES), _MAX_CACHE_BYTES) // BLOCK_BYTES
         self._connection: sqlite3.Connection | None = None
         self._syncing: threading.Thread | None = None
         self._failure: tuple[int, str] | None = None
@@ -227,6 +231,7 @@ class PageFile:
             address = f"{self._path.absolute().as_uri()}?mode={'ro' if self._is_read_only else 'rwc'}"
             self._connection = sqlite3.connect(address, uri=True, isolation_level=None)
             self._connection.executescript("BEGIN" if self._is_read_only else _SETUP)
+            self._connection.execute(f"PRAGMA cache_size = {self._cache_blocks}")
         return self._connection
 
     def _read(self, statement: str, *values: int) -> list[Any]:

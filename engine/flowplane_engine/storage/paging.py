@@ -42,7 +42,7 @@ LOG_BYTES_BETWEEN: Final = 2 * MEGABYTE
 _JOURNAL_BYTES: Final = 16 * MEGABYTE
 
 
-class Checkpoint(msgspec.Struct, tag=2):
+class Checkpoint(msgspec.Struct, tag=3):
     """Raise the tag when pages or entries change their layout. Other releases then rebuild the file.
 
     Attributes:
@@ -78,7 +78,7 @@ class Paging:
         self._folder = snapshots.path / PAGES
         self._layout = partition, layout.message_partitions
         self._budget = find_budget(memory_limit_bytes) // len(layout.partition_ids)
-        self.file = PageFile(self._folder)
+        self.file = PageFile(self._folder, cache_bytes=self._budget)
         self._attached: tuple[State, Eviction] | None = None
         self._unconfirmed: int | None = None
         # The second is 0 without a checkpoint.
@@ -145,7 +145,7 @@ class Paging:
         assert self._attached is not None
         state = self._attached[0]
         self.file.check()
-        if not state.pages.totals.pages:
+        if not state.pages.totals.is_used:
             if self.file.is_open:
                 self._delete()
                 self._attach(state)
@@ -189,7 +189,8 @@ class Paging:
 
     def _reopen(self) -> None:
         self.close()
-        self.file, self._log_bytes, self._head_bytes = PageFile(self._folder), 0, 0
+        self.file = PageFile(self._folder, cache_bytes=self._budget)
+        self._log_bytes = self._head_bytes = 0
 
     def _delete(self) -> None:
         self._reopen()

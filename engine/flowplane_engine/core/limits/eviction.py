@@ -38,11 +38,11 @@ class Eviction:
     """
 
     def __init__(self, state: State, budget: int) -> None:
-        """Ordinary trees may take the budget, heavy ones twice as much, and messages half."""
+        """Ordinary trees may take the budget, heavy ones twice as much, messages half, and keys a quarter."""
         self.is_urgent = False
         self._state = state
         self._full = budget
-        if state.pages.totals.pages:
+        if state.pages.totals.is_used:
             self._budget = int(_FINAL_SHARE * budget)
         else:
             self._budget = budget
@@ -54,14 +54,14 @@ class Eviction:
         self._written_bytes += written_bytes
         growth = self._written_bytes + (state.pages.loaded_bytes - self._loaded_before) // _EXPANSION
         self.is_urgent = growth > self._full // _EXPANSION
-        if self.is_shrinking or state.attachments.needs_paging:
+        if self.is_shrinking or state.attachments.needs_paging or state.pages.totals.expired_shards:
             return True
         return growth >= max(self._full // 256, 4 * (len(state.instances) + len(state.messages)))
 
     @property
     def is_shrinking(self) -> bool:
         """Whether paging has just begun."""
-        return bool(self._state.pages.totals.pages) and self._budget > _FINAL_SHARE * self._full
+        return self._state.pages.totals.is_used and self._budget > _FINAL_SHARE * self._full
 
     def trim(self) -> None:
         """Page out what exceeds the budget. No command may be running."""
@@ -71,12 +71,13 @@ class Eviction:
         self._loaded_before = pages.loaded_bytes
         if state.attachments.needs_paging:
             state.attachments.page_out()
+        state.start_keys.page_out(self._full // 4)
         used = self._measure()
         if used <= self._harmless_bytes and not self.is_shrinking:
             self._harmless_bytes = min(self._harmless_bytes, used + self._budget // 8)
             return
         final = int(_FINAL_SHARE * self._full)
-        if pages.totals.pages:
+        if pages.totals.is_used:
             self._budget = max(self._budget - _STEP_BYTES, final)
         else:
             self._budget = self._full

@@ -46,6 +46,8 @@ class Kind(IntEnum):
     REMOTE = 3
     ATTACHMENTS = 4
     PIECES = 5
+    # These have no rows, and are counted in `Totals.key_ranges` (`core.paging.key_pages`).
+    START_KEYS = 6
 
 
 class PageStore(Protocol):
@@ -98,12 +100,26 @@ class Page(msgspec.Struct, array_like=True, gc=False):
 
 
 class Totals(msgspec.Struct):
-    """What a state knows of its store without reading it. `shift` is the sum of the clock's steps backwards."""
+    """What a state knows of its store without reading it.
+
+    Attributes:
+        pages: the number of pages with rows.
+        shift: the sum of the clock's steps backwards.
+        key_ranges: see `KeyPages`.
+        expired_shards: the shards that may have pages of expired idempotency keys.
+    """
 
     pages: int = 0
     shift: int = 0
     last_rank: int = 0
     counts: dict[tuple[str, ...], dict[tuple[str, ...], int]] = {}
+    key_ranges: dict[int, tuple[int, int]] = {}
+    expired_shards: list[int] = []
+
+    @property
+    def is_used(self) -> bool:
+        """Whether the store has anything."""
+        return bool(self.pages or self.key_ranges)
 
     def add(self, tallies: Iterable[Tally], sign: int) -> None:
         """Count a page that is stored or, with the sign -1, a page that is removed."""

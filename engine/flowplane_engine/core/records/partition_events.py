@@ -184,3 +184,20 @@ class ClusterVariablesSet(Event, tag=84):
     """Cluster variables were created, changed or deleted."""
 
     change: SetClusterVariables
+
+
+# Only data of format 7 or later has the following events.
+
+
+class StartKeysExpired(Event, tag=95):
+    """The idempotency keys that are too old at this time are forgotten."""
+
+    time: int
+
+
+class KeyHomesChanged(Event, tag=96):
+    """Idempotency keys are spread over more partitions (`core.tables.start_keys.KeyHomes`)."""
+
+    time: int
+    count: int
+    settled: int

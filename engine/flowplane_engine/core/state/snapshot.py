@@ -8,7 +8,8 @@ from itertools import chain
 from typing import Final, TypeAlias
 
 from flowplane_engine.core.paging import row_mapping
-from flowplane_engine.core.paging.page_rows import add_pages
+from flowplane_engine.core.paging.key_pages import add_key_pages
+from flowplane_engine.core.paging.page_rows import PageStore, Totals, add_pages
 from flowplane_engine.core.records.events import ControlsChanged, RemoteSubscribed
 from flowplane_engine.core.state.state import State
 from flowplane_engine.core.tables import snapshot_rows as rows
@@ -26,9 +27,14 @@ def list_tables(state: State) -> rows.Tables:
     """Return the state for `write_tables`. It must not change until it is written."""
     tables = list_memory(state)
     pages = state.pages
-    if pages.totals.pages:
-        return add_pages(tables, pages.store, pages.totals)
+    if pages.totals.is_used:
+        return add_store(tables, pages.store, pages.totals)
     return tables
+
+
+def add_store(tables: rows.Tables, store: PageStore, totals: Totals) -> rows.Tables:
+    """Add all that is paged out to the tables of `list_memory`."""
+    return add_key_pages(add_pages(tables, store, totals), store, totals)
 
 
 def list_memory(state: State) -> rows.Tables:
@@ -56,7 +62,7 @@ def list_memory(state: State) -> rows.Tables:
         state.partitions,
         state.message_partitions,
         state.freeze,
-        start_keys=state.start_keys,
+        start_keys=state.start_keys.make_row(),
         deleted=state.catalogue.deleted,
         attachments=rows.pack(state.attachments.rows.values()),
         pieces=rows.pack(state.attachments.pieces.values()),
@@ -77,6 +83,7 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
     tables = rows.read_tables(data)
     state = _load_definitions(tables)
     make_room = prepare(state)
+    state.start_keys.load(tables.start_keys, make_room)
     for attachment in rows.unpack(tables.attachments, rows.ATTACHMENTS):
         state.attachments.add(attachment)
         make_room(_ROW_BYTES + len(attachment.properties))
@@ -101,7 +108,6 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.started_by_hour = tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
     state.freeze = tables.freeze
-    state.start_keys = tables.start_keys
     state.cluster_variables = ClusterVariables(tables.cluster_variables)
     state.restore_shares(tables.job_shares)
     state.signals.extend(tables.signals)

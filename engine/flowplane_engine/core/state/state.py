@@ -34,6 +34,7 @@ from flowplane_engine.core.records.requests import (
 from flowplane_engine.core.state.attachment_table import AttachmentTable
 from flowplane_engine.core.state.due_times import DueTimes
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
+from flowplane_engine.core.state.start_key_table import StartKeyTable
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.core.tables.instances import (
@@ -57,7 +58,7 @@ from flowplane_engine.core.tables.outbox import Outbox
 from flowplane_engine.core.tables.process_versions import ProcessVersions
 from flowplane_engine.core.tables.resources import Resources
 from flowplane_engine.core.tables.snapshot_rows import ProcessRow
-from flowplane_engine.core.tables.start_keys import FirstStart, StartKeys
+from flowplane_engine.core.tables.start_keys import FirstStart
 from flowplane_engine.core.tables.topics import FEW_ENTRIES, Subscriptions, Topic, discard
 from flowplane_engine.core.variables.open_variables import OpenScopes
 from flowplane_engine.core.variables.scopes import ancestors_of
@@ -127,7 +128,7 @@ class State:
         self.open_scopes = OpenScopes()
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
-        self.start_keys = StartKeys()
+        self.start_keys = StartKeyTable(self.pages)
         # For each other partition: the requests for it, and the number of its last request that took effect here.
         self.outboxes = {other: Outbox() for other in range(1, partitions + 1) if other != partition}
         self.received = dict.fromkeys(self.outboxes, 0)
@@ -249,6 +250,7 @@ class State:
             e.JobDenied: self._end_wait,
             e.JobCancelled: self._end_wait,
             **self.attachments.appliers,
+            **self.start_keys.appliers,
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
@@ -369,8 +371,7 @@ class State:
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         self.due.bring_forward(event.milliseconds)
         self.job_shares.set_clock_back(event.milliseconds)
-        if self.start_keys.counts:
-            self.start_keys.shift += event.milliseconds
+        self.start_keys.set_clock_back(event.milliseconds)
 
     def _enter_element(self, event: e.ElementEntered) -> None:
         parent = self.instances[event.parent_key]

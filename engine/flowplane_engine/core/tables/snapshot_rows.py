@@ -20,7 +20,7 @@ from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import AddResource, ClusterVariable, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.tables.job_shares import JobShares
-from flowplane_engine.core.tables.start_keys import StartKeys
+from flowplane_engine.core.tables.start_keys import StartKeysRow
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -206,7 +206,7 @@ class Tables(_Row):
     partitions: int = 0
     message_partitions: int = 0
     freeze: Freeze = NO_FREEZE
-    start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
+    start_keys: StartKeysRow = msgspec.field(default_factory=StartKeysRow)
     deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
     attachments: list[memoryview] = []
     pieces: list[memoryview] = []
@@ -258,7 +258,7 @@ def _write_list(values: Iterable[object], file: BinaryIO) -> None:
     file.write(bytes(_LIST_HEAD.size))
     for value in values:
         count += 1
-        if isinstance(value, PartitionRow | StartKeys):
+        if isinstance(value, PartitionRow | StartKeysRow):
             _write_list(astuple(value), file)
         elif isinstance(value, list | Iterator):
             _write_list(value, file)
@@ -279,6 +279,10 @@ def unpack(blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[_T]])
             pieces = _make_blocks(_split_block(block))
         for piece in pieces:
             yield from decoder.decode(piece)
-            if isinstance(block.obj, mmap.mmap):
-                # The pages that were read would count as this process's memory.
-                block.obj.madvise(mmap.MADV_DONTNEED)
+            release_mapping(block)
+
+
+def release_mapping(block: memoryview) -> None:
+    """Give back what was read of a snapshot's file, which would count as this process's memory."""
+    if isinstance(block.obj, mmap.mmap):
+        block.obj.madvise(mmap.MADV_DONTNEED)

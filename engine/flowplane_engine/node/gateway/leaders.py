@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from flowplane_engine.core.waits.delayed import may_hide_subscription
-from flowplane_engine.node.errors import NotLeader
+from flowplane_engine.node.errors import KeyPassedOn, NotLeader
+from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.calls.jobs import JobCalls
 from flowplane_engine.node.gateway.handlers import partition_handlers
+from flowplane_engine.node.gateway.homes import Homes
 from flowplane_engine.node.gateway.own_protocol import OWN_CALLS
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
@@ -35,6 +38,7 @@ _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
 _SETTINGS: Final = frozenset({"SetJobLimit", "ChangeClusterVariable"})
 _CONTROLS: Final = frozenset({"PauseProcess", "SetLimits"})
+_STARTS: Final = frozenset({"CreateProcessInstance", "CreateProcessInstanceWithResult"})
 _MESSAGES: Final = frozenset({"PublishMessage", "CorrelateMessage"})
 _TYPES: Final[dict[str, tuple[Any, Any]]] = {
     method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
@@ -68,13 +72,14 @@ class Leaders:
     """The partitions' leaders, as this node reaches them. A call is repeated only if no leader has received it."""
 
     def __init__(self, node: Node) -> None:
+        self.homes = Homes(node)
         self._node = node
         self._handlers = {}
         for replica in node.replicas.values():
             handlers = {**partition_handlers(replica.partition), "ActivateJobs": JobCalls(replica.partition).poll}
             self._handlers[replica.id] = {name: with_statuses(handler) for name, handler in handlers.items()}
 
-    async def call(self, choose: Callable[[], int], name: str, request: Any, extra_seconds: float = 0) -> Any:
+    async def call(self, choose: Callable[[], int], name: str, request: Any) -> Any:
         """Return the response of the chosen partition's leader, waiting for one if there is none.
 
         Raises:
@@ -84,7 +89,7 @@ class Leaders:
         while True:
             partition = choose()
             try:
-                return await self.call_once(partition, name, request, extra_seconds)
+                return await self.call_once(partition, name, request)
             except NotLeader:
                 if time.monotonic() > deadline:
                     layout = self._node.layout
@@ -93,7 +98,7 @@ class Leaders:
                     raise Refused(message, RpcStatus.UNAVAILABLE) from None
                 await asyncio.sleep(_PAUSE_SECONDS)
 
-    async def call_once(self, partition: int, name: str, request: Any, extra_seconds: float = 0) -> Any:
+    async def call_once(self, partition: int, name: str, request: Any) -> Any:
         """Like `call`, but raise `NotLeader` instead of waiting."""
         replica = self._node.replicas.get(partition)
         if replica is not None and replica.partition.accepts_commands:
@@ -101,7 +106,9 @@ class Leaders:
         call = _encode(
             _ForwardedCall(partition, name, request.SerializeToString(), TRACEPARENT.get(), IDEMPOTENCY_KEY.get())
         )
-        seconds = _RESPONSE_SECONDS + extra_seconds
+        seconds = _RESPONSE_SECONDS
+        if name == "CreateProcessInstanceWithResult":
+            seconds += max(limit_duration(request.requestTimeout), 0) / 1000
         if replica is None:
             outcome = _decode_outcome(await self._node.cells.ask_leader(partition, CALL_TOPIC, call, seconds))
         else:
@@ -125,12 +132,21 @@ class Leaders:
         try:
             request = _TYPES[call.method][0].FromString(call.request)
             response = await self._run_here(call.partition, call.method, request)
+        except NotLeader:
+            return _encode(_Outcome(None))
         except Exception as error:  # noqa: BLE001 - the client always gets a response
             status, message = explain_error(error, call.method)
             return _encode(_Outcome(status, message=message))
         return _encode(_Outcome(RpcStatus.OK, response.SerializeToString()))
 
     async def _run_here(self, partition: int, name: str, request: Any) -> Any:
+        if name in _STARTS and IDEMPOTENCY_KEY.get():
+            return await self._start_with_key(partition, name, request)
+        if name in _MESSAGES:
+            # The node that has chosen this partition may have lacked a process that waits for the message.
+            home = self.homes.find_for_message(request, self._node.replicas[partition].state)
+            if home is not None and home != partition:
+                return await self.call(partial(int, home), name, request)
         relay = self._node.relay
         if relay and relay.receivers and name in _MESSAGES:
             await relay.receivers[partition].wait_until_current()
@@ -148,6 +164,14 @@ class Leaders:
             if not is_delivered:
                 raise Refused("The change is stored, but has not reached all cells yet.", RpcStatus.UNAVAILABLE)
         return response
+
+    async def _start_with_key(self, partition: int, name: str, request: Any) -> Any:
+        """This node calls the key's next home itself, so the client's node may run any release."""
+        self.homes.prepare_for_key(partition)
+        try:
+            return await self._handlers[partition][name](request)
+        except KeyPassedOn as passed:
+            return await self.call(partial(int, passed.home), name, request)
 
     async def _correlate_across_cells(self, partition: int, request: Any, receiver: ReceiverFromCells) -> Any:
         """The message is not kept, so it must not pass over a subscription that is held up in another cell."""

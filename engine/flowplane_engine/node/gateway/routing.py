@@ -5,9 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
+from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, FLOW_CONTROL_FORMAT
-from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.own_protocol import ATTACHMENT_CALLS, Lookup
 from flowplane_engine.node.gateway.placement import Placement
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY
@@ -58,7 +57,6 @@ class Router:
     @property
     def handlers(self) -> Handlers:
         """The handlers, by the names of their methods."""
-        homes = self._node.layout.message_partitions
         choices: dict[str, Callable[[Any], int]] = {
             **dict.fromkeys(ATTACHMENT_CALLS, lambda _: FIRST_PARTITION),
             "DeployResource": self._choose_for_deployment,
@@ -74,8 +72,8 @@ class Router:
             "EvaluateDecision": self._choose_next,
             "BroadcastSignal": self._choose_next,
             "EvaluateConditions": self._choose_next,
-            "PublishMessage": lambda request: partition_of_message(request.correlationKey, homes),
-            "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, homes),
+            "PublishMessage": self._choose_for_message,
+            "CorrelateMessage": self._choose_for_message,
             "SearchUserTasks": lambda request: request.partition,
             "CancelInstances": lambda request: request.partition,
             "DeleteMessages": lambda request: request.partition,
@@ -96,10 +94,7 @@ class Router:
         return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
 
     async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
-        waits_ms = 0
-        if name == "CreateProcessInstanceWithResult":
-            waits_ms = limit_duration(request.requestTimeout)
-        return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
+        return await self._leaders.call(partial(choose, request), name, request)
 
     def _choose_for_deployment(self, request: Any) -> int:
         """A leader of an earlier release would ignore the dialect, and give the files another meaning."""
@@ -111,14 +106,17 @@ class Router:
         return FIRST_PARTITION
 
     def _choose_for_start(self, _: object) -> int:
-        """An idempotency key always belongs to the same partition, like a correlation key.
+        """An idempotency key determines the partition.
 
         A key is not refused during an upgrade: that would stop clients that have always sent one, and protect nobody,
         because the nodes of an earlier release accept and ignore it.
         """
         if not (key := IDEMPOTENCY_KEY.get()):
             return self._choose_next()
-        return partition_of_message(key, self._node.layout.message_partitions)
+        return self._leaders.homes.find_for_key(key)
+
+    def _choose_for_message(self, request: Any) -> int:
+        return self._leaders.homes.find_for_message(request, self._node.first_replica.state) or self._choose_next()
 
     def _choose_by_key(self, field: str, request: Any) -> int:
         partition = partition_of_key(getattr(request, field))

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response
+from flowplane_engine.node.partitions.key_room import measure_key_room
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.storage.log.program import describe_program
@@ -88,6 +89,7 @@ class NodeStatus:
             for replica in node.replicas.values()
             if replica.id not in node.postponed_partitions
         ]
+        key_room = measure_key_room(node)
         rebuild = node.describe_rebuild()
         is_copying = rebuild.is_rebuilding and node.state == "starting"
         return {
@@ -109,6 +111,8 @@ class NodeStatus:
             **{name: sum(partition[name] or 0 for partition in partitions) for name in _SUMMED},
             "disk_free_bytes": node.capacity.disk.free_bytes,
             "memory_bytes": node.capacity.memory_bytes,
+            "idempotency_keys": key_room.used,
+            "idempotency_key_room": key_room.left,
             "clock_ahead_ms": node.clock.ahead_ms,
             "conversion": self._versions.conversion_step,
             "keeps_previous": self._versions.keeps_previous,

@@ -18,7 +18,15 @@ from flowplane_engine.core.state.listings import list_roots
 from flowplane_engine.core.tables.process_versions import MODEL_FACTOR
 from flowplane_engine.core.waits.message_quota import SHARE_FOR_ANY_NAME
 from flowplane_engine.node.partitions.capacity import return_free_memory
-from flowplane_engine.protocol.messages import ATTACHMENT_QUOTA, MESSAGE_QUOTA, MessageUse, ProcessUse, ResourceUse
+from flowplane_engine.node.partitions.key_room import measure_key_room
+from flowplane_engine.protocol.messages import (
+    ATTACHMENT_QUOTA,
+    KEY_ROOM,
+    MESSAGE_QUOTA,
+    MessageUse,
+    ProcessUse,
+    ResourceUse,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -86,6 +94,9 @@ class ResourceMeter:
         quota = limits.message_megabytes * MEGABYTE
         if sum(state.messages.unreceived_bytes for state in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:
             shortages[MESSAGE_QUOTA] = []
+        # A disk that is already low has a report of its own.
+        if measure_key_room(self._node).is_short and not self._node.capacity.disk.is_low:
+            shortages[KEY_ROOM] = []
         return shortages
 
     def measure_disk(self) -> int:
@@ -120,6 +131,7 @@ class ResourceMeter:
             # What is small in one cell may be among the largest of all cells together.
             rows = _MAX_ROWS if self._node.layout.cells == 1 else _MAX_ROWS_OF_A_CELL
             files = [resource.content for resource in states[0].resources.by_key.values()]
+            key_room = measure_key_room(self._node)
             self._use = ResourceUse(
                 memory_size=capacity.memory_bytes,
                 memory_limit=capacity.full_bytes,
@@ -132,6 +144,8 @@ class ResourceMeter:
                 disk_sizes=_measure_files(self._folder),
                 document_count=states[0].attachments.count,
                 documents_size=states[0].attachments.size,
+                idempotency_key_count=key_room.used,
+                idempotency_key_room=key_room.left,
             )
             cost = time.process_time() - started_at
             self._measured_at = time.monotonic()
@@ -221,6 +235,8 @@ def _add_uses(uses: list[ResourceUse]) -> ResourceUse:
         document_count=sum(use.document_count for use in uses),
         documents_size=sum(use.documents_size for use in uses),
         cell_count=len(uses),
+        idempotency_key_count=sum(use.idempotency_key_count for use in uses),
+        idempotency_key_room=min(use.idempotency_key_room for use in uses),
     )
 
 

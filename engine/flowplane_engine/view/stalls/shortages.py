@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.messages import ATTACHMENT_QUOTA, MESSAGE_QUOTA
+from flowplane_engine.core.tables.start_keys import RECORD
+from flowplane_engine.protocol.messages import ATTACHMENT_QUOTA, KEY_ROOM, MESSAGE_QUOTA
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
@@ -18,6 +19,11 @@ _MAX_NAME_LENGTH: Final = 100
 _SHORTAGES: Final = {
     "memory_low": ("memory", "Memory is nearly full", "New instances and deployments are rejected."),
     "memory_full": ("memory", "Memory is full", "New instances and deployments are rejected, and timers wait."),
+    KEY_ROOM: (
+        "disk",
+        "The disk has little room left for idempotency keys",
+        "When it is used up, new instances and deployments are rejected.",
+    ),
     "disk_low": ("disk", "The disk of node {} is nearly full", "It rejects new instances and deployments."),
     "disk_full": ("disk", "The disk of node {} is full", "It rejects all commands."),
     ATTACHMENT_QUOTA: ("documents", "The quota for documents is nearly used up", "Uploads beyond it are rejected."),
@@ -66,6 +72,9 @@ def _list_users(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:
         others = []
     else:
         others = _list_others(use, subject)
+    if subject == "disk" and (keys := use.idempotency_key_count):
+        advice = "Keys expire after a day. Until then, start fewer instances with one."
+        others.append((keys * RECORD.size, count_of(keys, "idempotency key"), advice))
     return _list_messages(use, subject) + others + (attachments if subject == "disk" and use.document_count else [])
 
 

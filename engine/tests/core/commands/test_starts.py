@@ -1,6 +1,7 @@
 """Idempotency keys and runtime instructions."""
 
 import pytest
+from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.events import ElementEntered
 from flowplane_engine.core.rejections import CommandRejected
@@ -35,7 +36,7 @@ def test_a_key_is_remembered_for_a_day_as_a_digest_and_needs_no_format():
     scenario.wait(HOUR)
     assert find(scenario, "secret") is None
     scenario.start()
-    assert (find(scenario, "later"), sum(map(len, scenario.engine.state.start_keys.shards))) == (later, 44)
+    assert (find(scenario, "later"), scenario.engine.state.start_keys.memory_bytes) == (later, 44)
 
 
 def test_a_key_keeps_its_remaining_time_when_the_clock_goes_back():
@@ -47,9 +48,30 @@ def test_a_key_keeps_its_remaining_time_when_the_clock_goes_back():
     assert find(scenario, "a") is None
 
 
-def test_without_room_a_new_key_is_refused_and_none_is_forgotten():
+def test_keys_beyond_the_memory_of_an_earlier_release_raise_the_format():
     scenario = Scenario(EMPTY)
     scenario.engine.take_over(MemoryLimits(memory_bytes=1000))
+
+    keys = [start(scenario, it) for it in "abc"]
+
+    assert [find(scenario, it) for it in "abc"] == keys
+    assert scenario.engine.state.format == 7
+
+
+def test_keys_expire_during_a_shortage_although_nothing_starts():
+    scenario = Scenario(EMPTY)
+    start(scenario, "a")
+    scenario.engine.take_over(MemoryLimits(refusal="The disk is low."))
+    scenario.wait(25 * HOUR)
+
+    scenario.do(scenario.engine.process_due)
+
+    assert scenario.engine.state.start_keys.memory_bytes == 0
+
+
+def test_beside_an_earlier_release_a_key_without_room_is_refused_and_none_is_forgotten():
+    scenario = Scenario(EMPTY)
+    scenario.engine.take_over(MemoryLimits(memory_bytes=1000), StaticHost(common_format=6))
     keys = [start(scenario, it) for it in "ab"]
     with pytest.raises(CommandRejected, match="room for 2 idempotency keys"):
         start(scenario, "c")

@@ -3,7 +3,7 @@
 import json
 from uuid import uuid4
 
-from flowplane_engine.core.partitioning import partition_of_message
+from flowplane_engine.core.partitioning import list_added_homes, partition_of_message
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster, ObservedCluster
@@ -52,7 +52,8 @@ class Cells(Cluster):
     def create_on(self, partition, variables=None, process_id="process"):
         """Start an instance on one of the first partitions, by an idempotency key that belongs to it."""
         keys = iter(lambda: uuid4().hex, None)
-        key = next(it for it in keys if partition_of_message(it, self.message_partitions) == partition)
+        staying = (it for it in keys if not list_added_homes(it, self.message_partitions, self.partitions))
+        key = next(it for it in staying if partition_of_message(it, self.message_partitions) == partition)
         request = pb.CreateProcessInstanceRequest(bpmnProcessId=process_id, variables=json.dumps(variables or {}))
         return self.call("CreateProcessInstance", request, metadata=[("idempotency-key", key)]).processInstanceKey
 

@@ -9,9 +9,12 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.paging.page_rows import PagesFailed
+from flowplane_engine.core.partitioning import list_added_homes
 from flowplane_engine.core.tables.instances import ElementInstance, Incident
 from flowplane_engine.core.tables.start_keys import FirstStart, make_fingerprint
 from flowplane_engine.core.variables.values import select
+from flowplane_engine.node.errors import KeyPassedOn
 from flowplane_engine.node.gateway.arguments import (
     DEFAULT_TENANT,
     check_tenant,
@@ -119,18 +122,35 @@ class StartCalls:
     async def _find_first(
         self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]
     ) -> FirstStart | None:
-        """Find the start with the same idempotency key. This runs no command, so it also works during a shortage."""
+        """Find the start with the same idempotency key. This runs no command, so it also works during a shortage.
+
+        Raises:
+            KeyPassedOn: see `node.gateway.homes`.
+        """
         self._partition.check_leading()
-        keys = self._partition.engine.state.start_keys
+        state = self._partition.engine.state
+        keys = state.start_keys
         now = self._partition.read_ms()
         try:
-            return keys.find(arguments["fingerprint"], now)
+            first = keys.find(arguments["fingerprint"], now)
+        except PagesFailed:
+            # The next batch meets the failure too, and has the state loaded again.
+            self._partition.request_commit()
+            raise
         except CommandRejected:
             # Release 1.7.0 has stored digests in which every fraction is a float, and a retry may span the upgrade.
             with suppress(CommandRejected, msgspec.DecodeError):
                 return keys.find(_make_fingerprint(request, arguments, msgspec.json.decode), now)
             await self._partition.wait_for_disk()
             raise
+        later_homes = list_added_homes(
+            IDEMPOTENCY_KEY.get(), max(state.partition, state.message_partitions), keys.homes.count
+        )
+        if first is None and later_homes:
+            # A later leader must not take the key after all.
+            await self._partition.wait_for_disk()
+            raise KeyPassedOn(later_homes[0])
+        return first
 
     def _describe_first(self, first: FirstStart) -> dict[str, Any]:
         return _describe(*first, *self._partition.engine.state.catalogue.identify(first.process_key))
