@@ -62,6 +62,8 @@ def run_history(world, seed):
     judge.follow_advice(" ".join(condition.message for condition in world.shown.conditions))
     faults.mend_nodes(world)
     faults.mend_regions(world)
+    # The nodes of a cell share the delay between starts, so the second one may need two of the longest.
+    world.run(300)
     judge.come_to_rest()
 
 
