@@ -300,7 +300,7 @@ def history_statement(limit: int, organization: str = "%(organization_id)s") -> 
 # the updated row, which counts every cluster added in the meantime.
 _CATALOGUE = """
 WITH region AS (SELECT * FROM provisioning_region WHERE slug = %(region)s::text FOR NO KEY UPDATE)
-SELECT {columns}
+SELECT {columns}, EXISTS (SELECT FROM provisioning_region WHERE %(organization_id)s::uuid = ANY(confined_organizations))
 FROM (SELECT) AS requested
 LEFT JOIN region ON true
 LEFT JOIN provisioning_plantype AS size ON size.slug = %(size)s::text AND size.is_offered

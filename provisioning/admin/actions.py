@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 from uuid import UUID
 
 from django.contrib import admin, messages
 from django.db.models import Q, QuerySet
-from django.forms import ChoiceField
+from django.forms import CheckboxSelectMultiple, ChoiceField, MultipleChoiceField
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
 from django.template.response import TemplateResponse
 from django.urls import URLPattern, path, reverse
 
 from common.errors import ControlPlaneError
-from provisioning.models import Region
-from provisioning.services.operator.actions import ACTIONS, OperatorAction, perform
+from provisioning.models import Cluster, Region
+from provisioning.services.operator.actions import ACTIONS, ActionArgument, OperatorAction, perform
 from provisioning.services.operator.run import within
 from tenants.admin.base import operator_of
 from tenants.admin.display import page_of
@@ -84,8 +85,8 @@ def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAc
         "opts": row._meta,
     }
     for argument in action.arguments:
-        choices = argument.choices(operator if isinstance(row, Region) else within(operator, row.organization_id), row)
-        form.fields[argument.name] = ChoiceField(label=argument.label, choices=[(value, value) for value in choices])
+        choices = argument.choices(within(operator, row.organization_id) if isinstance(row, Cluster) else operator, row)
+        form.fields[argument.name] = _build_field(argument, choices)
         if not choices:
             context["lacking"] = argument.label
     if form.is_valid():
@@ -98,5 +99,13 @@ def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAc
             if not is_dry_run:
                 messages.success(request, " ".join([f"You {action.sentence} “{row.name}”.", *run.notes]))
                 return redirect(page_of(row))
-            context |= {"run": run, "hidden": [*form.cleaned_data.items(), (CONFIRMATION_FIELD, "yes")]}
+            repeated = [(name, value) for name in form.fields for value in request.POST.getlist(name)]
+            context |= {"run": run, "hidden": [*repeated, (CONFIRMATION_FIELD, "yes")]}
     return TemplateResponse(request, "admin/actions/action.html", admin.site.each_context(request) | context)
+
+
+def _build_field(argument: ActionArgument, values: Sequence[str]) -> ChoiceField:
+    choices = [(value, value) for value in values]
+    if argument.is_list:
+        return MultipleChoiceField(label=argument.label, choices=choices, widget=CheckboxSelectMultiple)
+    return ChoiceField(label=argument.label, choices=choices)

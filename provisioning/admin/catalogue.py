@@ -16,6 +16,7 @@ from django.shortcuts import redirect
 from django.template.loader import render_to_string
 from django.template.response import TemplateResponse
 from django.urls import URLPattern, path
+from django.utils.html import format_html_join
 from django.views.decorators.http import require_POST
 
 from common.errors import Conflict
@@ -33,8 +34,9 @@ from provisioning.services import regions
 from provisioning.services.operator.draining import list_relocations
 from provisioning.services.releases.release_checks import request_checks
 from tenants.admin.base import OperatorAdmin, operator_of
-from tenants.admin.display import yes_or_no
+from tenants.admin.display import link, page_of, yes_or_no
 from tenants.admin.impact import Impact
+from tenants.models import Organization
 
 _OFFERED_TO_ALL = "All organizations choose from this catalogue. No engine restarts."
 
@@ -107,7 +109,7 @@ class RegionAdmin(CatalogueAdmin):
         """Add the computed status fields for an existing region."""
         return (
             *super().get_readonly_fields(request, obj),
-            *(("state", "utilization", "last_response", "installed_releases") if obj else ()),
+            *(("state", "organizations", "utilization", "last_response", "installed_releases") if obj else ()),
             "image_check" if obj else "unverified_releases",
         )
 
@@ -116,7 +118,9 @@ class RegionAdmin(CatalogueAdmin):
         return super().is_in_use(row) or row.orphans.filter(ended_at=None).exists() or _is_being_tested(row)
 
     def has_delete_permission(self, request: HttpRequest, obj: Any = None) -> bool:
-        """Keep a region until its self-test has cleaned up."""
+        """Keep a region until its self-test has cleaned up, and while deleting it could lift a confinement."""
+        if obj and obj.confined_organizations:
+            return False
         return super().has_delete_permission(request, obj) and not (obj and _is_being_tested(obj))
 
     def get_urls(self) -> list[URLPattern]:
@@ -158,6 +162,13 @@ class RegionAdmin(CatalogueAdmin):
             context["store"] = describe_store(region)
             context["self_test"] = region.self_tests.order_by("created_at").last()
         return super().render_change_form(request, context, *args, **kwargs)
+
+    @admin.display(description="reserved for")
+    def organizations(self, region: Region) -> str:
+        """Return links to the organizations for which the region is reserved."""
+        rows = Organization.objects.filter(pk__in=region.reserved_for).order_by("name")
+        links = format_html_join(", ", "{}", ((link(page_of(row), str(row)),) for row in rows))
+        return links or "Not reserved. You can reserve it on an organization’s page."
 
     @admin.display(description="allotted memory")
     def memory(self, region: Any) -> str:

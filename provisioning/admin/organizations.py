@@ -20,6 +20,7 @@ from provisioning.admin.rooms import format_gib
 from provisioning.models import Cluster, Operation
 from provisioning.monitoring.capacity import ALLOTTED
 from provisioning.selectors.quota import measure_quota
+from provisioning.services.operator.region_access import list_confining, list_reserved
 from tenants.admin import people
 from tenants.admin.display import link, list_of, page_of
 from tenants.models import AuditEvent, Credential, Organization
@@ -31,7 +32,7 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
 
     list_display = ("label", "owner", "members", "clusters", "memory", "disk", "created_at")
     list_filter = (SuspensionFilter, "created_at")
-    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits", "related")
+    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits", "regions", "related")
     fields = ("name", *readonly_fields)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
@@ -72,6 +73,12 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
     def disk(self, row: Any) -> str:
         """Return the total disk space of all clusters."""
         return format_gib(row.disk_mib)
+
+    def regions(self, row: Organization) -> str:
+        """Return the regions to which it is confined, and those that are reserved for it."""
+        confining, reserved = list_confining(row), list_reserved(row)
+        text = f"Confined to {', '.join(confining)}." if confining else "Not confined."
+        return f"{text} Reserved for it: {', '.join(reserved)}." if reserved else text
 
     def limits(self, row: Organization) -> str:
         """Return the limits in force, with exceptions, and how much of them the clusters use."""

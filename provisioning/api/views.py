@@ -62,7 +62,7 @@ class CatalogueView(ActorView):
         # It shows what the plan still allows. A credential needs no scope for it.
         if self.actor.sees_only_tasks:
             self.actor.require(Permission.CLUSTERS_READ)
-        options = selectors.catalogue()
+        options = selectors.catalogue(self.actor.organization)
         offers = size_offers(self.actor, [*options.sizes, *options.unsupported_sizes])
         return Response(schemas.CatalogueSchema.build(schemas.PricedCatalogue(options, offers)))
 

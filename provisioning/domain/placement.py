@@ -27,6 +27,7 @@ class RegionCapacity:
         max_clusters: the limit; None if there is none.
         releases: the installed engine releases; None if they are unknown, or fetched on demand.
         unverified_releases: those that it has yet to fetch for the first time.
+        is_reserved: only certain organizations may use it.
     """
 
     slug: str
@@ -39,6 +40,7 @@ class RegionCapacity:
     max_clusters: int | None = None
     releases: Sequence[str] | None = None
     unverified_releases: Sequence[str] = ()
+    is_reserved: bool = False
 
     def has_release(self, version: str) -> bool:
         """Return whether the region can run a release, as far as that is known."""
@@ -87,6 +89,7 @@ def exclusion_reason(region: RegionCapacity, labels: Iterable[str] = ()) -> str:
 def choose_region(regions: Iterable[RegionCapacity], labels: Iterable[str] = ()) -> RegionCapacity | None:
     """Return the least utilized candidate, or None. The slug breaks ties.
 
+    Reserved regions come first, so pass only those of the organization.
     Regions without a limit come last, ordered by cluster count.
     """
     required = tuple(labels)
@@ -110,6 +113,7 @@ def format_minute(moment: datetime) -> str:
     return f"{moment:%Y-%m-%d %H:%M} UTC"
 
 
-def _rank(region: RegionCapacity) -> tuple[bool, Fraction, str]:
+def _rank(region: RegionCapacity) -> tuple[bool, bool, Fraction, str]:
     utilization = region.utilization
-    return (utilization is None, Fraction(region.cluster_count) if utilization is None else utilization, region.slug)
+    load = Fraction(region.cluster_count) if utilization is None else utilization
+    return (not region.is_reserved, utilization is None, load, region.slug)

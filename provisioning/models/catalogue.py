@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from uuid import UUID
+
 from django.contrib.postgres.fields import ArrayField
 from django.core.exceptions import ValidationError
 from django.db import models
@@ -43,6 +45,10 @@ class Region(models.Model):
     total_cores = models.PositiveIntegerField("total CPU cores", null=True, blank=True, help_text=_TOTAL_HELP)
     # Counts clusters in any state. Database triggers maintain it (docs/adr/0015).
     cluster_count = models.PositiveIntegerField(default=0, db_default=0, editable=False, db_column="placed")
+    # The only organizations that see and use it. Empty: all do.
+    reserved_for = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
+    # These organizations use only the regions that list them here. All their clusters are in such regions.
+    confined_organizations = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
     draining_since = models.DateTimeField(null=True, blank=True, editable=False)
     # Flowplane moves the remaining clusters by then. None: only their teams do.
     drain_deadline = models.DateTimeField(null=True, blank=True, editable=False)
@@ -75,6 +81,12 @@ class Region(models.Model):
                 {"labels": f"“{invalid[0]}” is not a valid label. Use name=value, such as country=de."}
             )
 
+    def admits(self, organization_id: UUID, *, is_confined: bool) -> bool:
+        """Return whether an organization may see and use the region."""
+        if self.reserved_for and organization_id not in self.reserved_for:
+            return False
+        return not is_confined or organization_id in self.confined_organizations
+
     @property
     def capacity(self) -> RegionCapacity:
         """The region's input to placement."""
@@ -89,6 +101,7 @@ class Region(models.Model):
             max_clusters=self.max_clusters,
             releases=self.installed_releases,
             unverified_releases=self.unverified_releases,
+            is_reserved=bool(self.reserved_for),
         )
 
     @property

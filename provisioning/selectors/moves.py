@@ -22,6 +22,8 @@ from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.errors import NoRegionAvailable
 from provisioning.models import IS_MANAGED, Backup, Cluster, Move, Region
 
+NO_SUCH_REGION = "there is no such region"
+
 
 def list_targets() -> list[Region]:
     """Return all regions. Their counts include the clusters on their way there, as far as this role sees them."""
@@ -33,8 +35,15 @@ def list_targets() -> list[Region]:
     return regions
 
 
+def is_admitted(row: Cluster, region: Region) -> bool:
+    """Return whether the cluster's organization may see and use a region. No query."""
+    return region.admits(row.organization_id, is_confined=row.organization_id in row.region.confined_organizations)
+
+
 def target_refusal(row: Cluster, region: Region) -> str:
     """Return why a cluster cannot go to this region now, as a clause, or "" if it can. No query."""
+    if not is_admitted(row, region):
+        return NO_SUCH_REGION
     reasons = {
         "the cluster is already there": region.pk == row.region_id,
         "it is another kind of region, where the address would not work": region.backend != row.region.backend,
@@ -56,7 +65,8 @@ def choose_target(row: Cluster, regions: Sequence[Region]) -> Region:
 
     Older clusters have not stored which labels they require. Raises `NoRegionAvailable`.
     """
-    reasons = {region: target_refusal(row, region) for region in regions if region.pk != row.region_id}
+    others = [region for region in regions if region.pk != row.region_id and is_admitted(row, region)]
+    reasons = {region: target_refusal(row, region) for region in others}
     lacking = {region: len({*row.region.labels} - {*region.labels}) for region, reason in reasons.items() if not reason}
     best = placement.choose_region(it.capacity for it, count in lacking.items() if count == min(lacking.values()))
     if best is None:

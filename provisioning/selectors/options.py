@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC
+from uuid import UUID
 
 from django.db.models import Prefetch, Q
 from django.db.models.functions import Now, TruncDate
@@ -24,9 +25,9 @@ class Catalogue:
     channels: Sequence[Channel]
 
 
-def catalogue() -> Catalogue:
-    """Return the available options, which are the same for every organization. Four queries."""
-    open_regions = [region for region in regions() if not placement.refusal_reason(region.capacity)]
+def catalogue(organization_id: UUID) -> Catalogue:
+    """Return the available options. Only the regions depend on the organization. Four queries."""
+    open_regions = [region for region in regions_of(organization_id) if not placement.refusal_reason(region.capacity)]
     sizes = Size.objects.filter(is_offered=True).order_by("nodes", "memory_mib", "slug")
     supported = [size for size in sizes if not layouts.refusal_reason(size)]
     releases = Release.objects.filter(is_offered=True, version__regex=MANAGED_PATTERN)
@@ -57,6 +58,13 @@ def downgrades_of(version: str) -> list[str]:
 def regions() -> list[Region]:
     """Return all regions. One query."""
     return list(Region.objects.order_by("slug"))
+
+
+def regions_of(organization_id: UUID) -> list[Region]:
+    """Return the regions that an organization may see and use. One query."""
+    rows = regions()
+    is_confined = any(organization_id in region.confined_organizations for region in rows)
+    return [region for region in rows if region.admits(organization_id, is_confined=is_confined)]
 
 
 def sizes_for(row: Cluster) -> list[Size]:

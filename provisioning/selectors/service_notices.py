@@ -31,11 +31,12 @@ class NoticeUpdate:
 
 @dataclass(frozen=True, slots=True)
 class NoticeDetail:
-    """A notice as people read it. The newest update is first."""
+    """A notice as people read it. The newest update is first. `is_reserved` says that all its regions are."""
 
     row: Announcement
     title: str
     updates: Sequence[NoticeUpdate]
+    is_reserved: bool = False
 
     @property
     def state(self) -> str:
@@ -51,7 +52,7 @@ class NoticeDetail:
     @property
     def path(self) -> str:
         """Its place on the status page, or "" if it is not public."""
-        return f"{STATUS_PATH}#notice-{self.row.pk}" if self.row.published_at else ""
+        return f"{STATUS_PATH}#notice-{self.row.pk}" if self.row.published_at and not self.is_reserved else ""
 
 
 def state_of(row: Announcement) -> str:
@@ -62,12 +63,15 @@ def state_of(row: Announcement) -> str:
 def describe_notices(found: Iterable[Announcement]) -> list[NoticeDetail]:
     """Return the details of notices. One query if any has regions."""
     rows = list(found)
-    names = dict(Region.objects.filter(pk__in={slug for row in rows for slug in row.regions}).values_list("pk", "name"))
+    regions = Region.objects.filter(pk__in={slug for row in rows for slug in row.regions})
+    names = {region.pk: region.name for region in regions}
+    reserved = {region.pk for region in regions if region.reserved_for}
     details = []
     for row in rows:
         where = ", ".join(names.get(slug, slug) for slug in row.regions)
         updates = [NoticeUpdate(it["id"], datetime.fromisoformat(it["at"]), it["text"]) for it in row.updates]
-        details.append(NoticeDetail(row, row.kind.capitalize() + (where and f" in {where}"), updates))
+        is_reserved = bool(row.regions) and reserved.issuperset(row.regions)
+        details.append(NoticeDetail(row, row.kind.capitalize() + (where and f" in {where}"), updates, is_reserved))
     return details
 
 
@@ -89,6 +93,8 @@ def public_notices(*, with_ended: bool = False) -> list[NoticeDetail]:
     rows = Announcement.objects.exclude(published_at=None).exclude(
         ends_at__lte=Now() - HISTORY if with_ended else Now()
     )
+    reserved = ArraySubquery(Region.objects.exclude(reserved_for=[]).values("pk"))
+    rows = rows.filter(Q(regions=[]) | ~Q(regions__contained_by=reserved))
     return describe_notices(rows.order_by(F("ends_at").desc(nulls_first=True), "-published_at")[: 2 * MAX_OPEN_NOTICES])
 
 

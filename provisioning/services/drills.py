@@ -49,7 +49,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operati
     region_id = rows.values_list("cluster__region_id", flat=True).first()
     if region_id is None:
         raise NotFound("There is no such backup in this organization.")
-    require_capacity(region_id)
+    require_capacity(region_id, actor.organization)
     locked = rows.select_for_update(of=("self",), no_key=True)
     backup = locked.select_related("cluster__size", "cluster__region", "release").get()
     policy.enforce(policy.backup_refusal(policy.BackupUse.TEST, read.load_backup_situation(backup)))

@@ -7,7 +7,7 @@ import pytest
 from django.urls import reverse
 
 from provisioning import services
-from provisioning.models import Announcement, Cluster
+from provisioning.models import Announcement, Cluster, Region
 from provisioning.services import access, orphans, regions
 from provisioning.services.cluster import sleep
 from provisioning.services.operator.actions import ACTIONS
@@ -39,6 +39,7 @@ pytestmark = pytest.mark.django_db
 # An account has no clusters: see tests/closing. For regions, moves and recoveries, see tests/provisioning/moves.
 # For continuing without lost data, see test_data_loss.py.
 TESTED_ELSEWHERE = {"user", "region", "move", "recover", "continue"}
+TESTED_ELSEWHERE |= {"reserve-region", "end-reservation", "confine", "lift-confinement"}
 
 
 @pytest.mark.parametrize(
@@ -93,6 +94,18 @@ def test_a_region_is_drained_and_declared_lost_after_previews(site, orders):
     assert "may repeat" in press("region_declare_lost", orders.region)
     assert "may repeat" in press("cluster_recover", orders, region="other")
     assert Announcement.objects.get(is_draft=False, mailings=1).regions == ["pretend"]
+
+
+def test_an_organization_gets_its_regions_on_its_page(site, orders, acorn, alice, browser):
+    offer_other_region()
+
+    for name, fields in (("reserve_region", {"region": "other"}), ("confine", {"regions": ["other", "pretend"]})):
+        url = reverse(f"admin:action_organization_{name}", args=[acorn.pk])
+        confirm(site, url, site.post(url, {"reason": "Its contract.", **fields}))
+
+    assert "Confined to other, pretend. Reserved for it: other." in site.get(page_of(acorn)).text
+    assert page_of(acorn) in site.get(page_of(Region.objects.get(pk="other"))).text
+    assert "Set the regions of the organization" in browser(alice).get("/audit").text
 
 
 def test_a_restart_starts_the_engine_once_and_survives_an_adoption(alice, orders, region, runs):

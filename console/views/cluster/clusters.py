@@ -99,7 +99,7 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
             point = selectors.point_in_time(actor, *chosen)
         except ARCHIVE_ERRORS as error:
             return render_unusable_time(request, actor, *chosen, error)
-    form = _cluster_form(request, backup or point)
+    form = _cluster_form(request, actor, backup or point)
     preview = None
     if form.is_valid():
         create = _creation(actor, form, point)
@@ -125,7 +125,7 @@ def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
             point = selectors.point_in_time(actor, *chosen)
         except ARCHIVE_ERRORS as error:
             return render(request, "console/parts/cluster_preview.html", {"refusal": error.message})
-    form = _cluster_form(request, backup or point)
+    form = _cluster_form(request, actor, backup or point)
     preview, refusal = None, ""
     if form.is_valid():
         preview, refusal = preview_change(_creation(actor, form, point))
@@ -258,9 +258,9 @@ def _source_time(request: HttpRequest) -> tuple[UUID, datetime] | None:
     return cluster_id, read_link_time(given.get("as_of", ""))
 
 
-def _cluster_form(request: HttpRequest, origin: BackupDetail | PointInTime | None) -> ClusterForm:
+def _cluster_form(request: HttpRequest, actor: Actor, origin: BackupDetail | PointInTime | None) -> ClusterForm:
     source = CopySource.of(origin) if origin else None
-    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(), source=source)
+    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(actor.organization), source=source)
 
 
 def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> Callable[[], Operation]:

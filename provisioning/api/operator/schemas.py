@@ -117,6 +117,12 @@ class FleetRegionSchema(ResponseSchema):
     max_clusters = serializers.IntegerField(allow_null=True)
     unreachable_since = serializers.DateTimeField(allow_null=True)
     self_test = SelfTestSchema(allow_null=True)
+    reserved_for = serializers.ListField(
+        child=serializers.UUIDField(), help_text="The only organizations that see and use it. Empty: all do."
+    )
+    confined_organizations = serializers.ListField(
+        child=serializers.UUIDField(), help_text="These organizations use only the regions that list them here."
+    )
 
 
 class FleetOperationSchema(OperationSchema):

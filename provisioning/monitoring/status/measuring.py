@@ -77,9 +77,11 @@ def _ask_web(path: str, expected: bytes) -> ServiceHealth:
 
 
 def measure_regions(now: datetime) -> list[StatusComponent]:
-    """Judge the regions that are open or in use. At most three statements."""
+    """Judge the regions that are open or in use, and not reserved. At most three statements."""
     counts, probes, found = _count_clusters(), _probe_edges(), []
-    for region in Region.objects.filter(Q(is_open=True) | Q(cluster_count__gt=0)).order_by("name", "pk"):
+    for region in Region.objects.filter(Q(is_open=True) | Q(cluster_count__gt=0), reserved_for=[]).order_by(
+        "name", "pk"
+    ):
         count, connected = counts.get(region.pk, defaultdict(int)), probes.get(region.pk)
         if region.lost_since and (region.unreachable_since or not count["total"]):
             engines = backups = ServiceHealth.OUTAGE

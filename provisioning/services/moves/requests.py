@@ -12,7 +12,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import BackupNotUsable, InvalidSpec, NotAvailable
 from provisioning.models import IS_MANAGED, Cluster, Move, Operation, Region
 from provisioning.policy import Change
-from provisioning.selectors.moves import choose_target, list_targets, target_refusal
+from provisioning.selectors.moves import NO_SUCH_REGION, choose_target, is_admitted, list_targets, target_refusal
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.validating.validation import ValidatedChange
 from tenants.actor import Actor
@@ -65,7 +65,7 @@ def _resolve(row: Cluster, slug: str) -> Region:
     if not slug:
         return choose_target(row, regions)
     region = next((region for region in regions if region.pk == slug), None)
-    reason = target_refusal(row, region) if region else "there is no such region"
+    reason = target_refusal(row, region) if region else NO_SUCH_REGION
     if region is None or reason:
         available = ", ".join(other.pk for other in regions if not target_refusal(row, other))
         raise InvalidSpec(
@@ -75,6 +75,9 @@ def _resolve(row: Cluster, slug: str) -> Region:
 
 
 def _begin(actor: Actor, row: Cluster, kind: OperationKind, target: Region, steps: tuple[StepKind, ...]) -> Operation:
+    # The lock keeps an operator from reserving the region for others before this move is visible.
+    if not is_admitted(row, Region.objects.select_for_update(no_key=True).get(pk=target.pk)):
+        raise InvalidSpec(f"The cluster cannot go to “{target.pk}”: {NO_SUCH_REGION}.", field="region")
     operation = save_change(actor, row, ValidatedChange(kind, {}, {"region": [row.region_id, target.pk]}, steps))
     row.moves.filter(old_region=target, has_old_engine=True).update(kept_until=Now(), due_at=Now())
     Move.objects.create(

@@ -17,7 +17,15 @@ from provisioning.selectors.clusters import is_within
 from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.services.cluster import clusters
 from provisioning.services.moves.requests import move_cluster, recover_cluster
-from provisioning.services.operator import closures, data_loss, draining, lost_regions, revocations, suspensions
+from provisioning.services.operator import (
+    closures,
+    data_loss,
+    draining,
+    lost_regions,
+    region_access,
+    revocations,
+    suspensions,
+)
 from provisioning.services.operator.run import ActionRun, within
 from provisioning.services.self_tests import runs as self_tests
 from tenants import audit, mail
@@ -36,6 +44,7 @@ class ActionArgument:
     name: str
     label: str
     choices: Callable[[Actor, Any], Sequence[str]]
+    is_list: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,8 +131,9 @@ _TARGET = ActionArgument(
     "region", "Region", lambda _actor, row: [it.pk for it in list_targets() if not target_refusal(row, it)]
 )
 _NEW_TOKENS = (
-    "Each engine concerned restarts, and then rejects all earlier tokens and sender keys. Senders of events need new "
-    "keys from a member. From engine release 1.8.0 on, earlier links to documents stop working too."
+    "Each engine concerned rejects all earlier tokens and sender keys, after a restart if it is older than 1.9.0. "
+    "Senders of events need new keys from a member. "
+    "From engine release 1.8.0 on, earlier links to documents stop working too."
 )
 
 ACTIONS = (
@@ -177,6 +187,51 @@ ACTIONS = (
         description="Its credentials work again, and the clusters that were running resume.",
         is_relevant=_has_undoable_closure,
         roles=(OperatorRole.SUPPORT,),
+    ),
+    OperatorAction(
+        Organization,
+        "reserve-region",
+        region_access.reserve,
+        title="Reserve a region",
+        sentence="reserved a region for the organization",
+        description="Only the organizations for which a region is reserved see and use it.",
+        is_relevant=lambda row: not row.closes_at,
+        roles=(OperatorRole.FLEET,),
+        arguments=(ActionArgument("region", "Region", lambda _actor, row: region_access.list_reservable(row)),),
+    ),
+    OperatorAction(
+        Organization,
+        "end-reservation",
+        region_access.end_reservation,
+        title="End a reservation",
+        sentence="ended the reservation of a region for the organization",
+        description="The region stays reserved for its other organizations. If it has none, it is closed.",
+        is_relevant=region_access.list_reserved,
+        roles=(OperatorRole.FLEET,),
+        arguments=(ActionArgument("region", "Region", lambda _actor, row: region_access.list_reserved(row)),),
+    ),
+    OperatorAction(
+        Organization,
+        "confine",
+        region_access.confine,
+        title="Confine to regions",
+        sentence="set the regions of the organization",
+        description="Its clusters run only in these regions, even after a drain or a recovery. It sees no others.",
+        is_relevant=lambda row: not row.closes_at,
+        roles=(OperatorRole.FLEET,),
+        arguments=(
+            ActionArgument("regions", "Regions", lambda _actor, row: region_access.list_confinable(row), is_list=True),
+        ),
+    ),
+    OperatorAction(
+        Organization,
+        "lift-confinement",
+        region_access.lift_confinement,
+        title="Lift confinement",
+        sentence="lifted the confinement of the organization",
+        description="It can use every region again that is not reserved for others.",
+        is_relevant=region_access.list_confining,
+        roles=(OperatorRole.FLEET,),
     ),
     OperatorAction(
         User,
@@ -375,7 +430,7 @@ def perform(
     target_id: UUID | str,
     reason: str,
     is_dry_run: bool = False,
-    **arguments: str,
+    **arguments: str | list[str],
 ) -> ActionRun:
     """Run an action, record it, and mail the owner and the admins. A dry run raises the same errors."""
     actor.require_role(*action.roles)

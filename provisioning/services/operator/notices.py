@@ -31,6 +31,8 @@ def apply_fields(row: Announcement, fields: dict[str, Any]) -> audit.Changes:
         fields = fields | {"regions": sorted(set(fields["regions"]))}
         if unknown := set(fields["regions"]) - {*row.regions, *Region.objects.values_list("pk", flat=True)}:
             raise InvalidRequest(f"There is no region “{min(unknown)}”.", field="regions")
+        if fields["regions"] != row.regions:
+            _require_no_disclosure(fields["regions"])
     for name in ("starts_at", "ends_at"):
         if fields.get(name) and fields[name].year not in _YEARS:
             raise InvalidRequest(f"Give a year from {_YEARS[0]} to {_YEARS[-1]}.", field=name)
@@ -44,6 +46,14 @@ def apply_fields(row: Announcement, fields: dict[str, Any]) -> audit.Changes:
     if row._state.adding and still_open.count() >= MAX_OPEN_NOTICES:
         raise Conflict(f"There are {MAX_OPEN_NOTICES} drafts and current notices. Delete or end one first.")
     return changes
+
+
+def _require_no_disclosure(slugs: list[str]) -> None:
+    """Refuse to name a reserved region to the users of another region."""
+    if len(slugs) > 1 and (reserved := Region.objects.filter(pk__in=slugs).exclude(reserved_for=[]).first()):
+        raise InvalidRequest(
+            f"The region “{reserved.pk}” is reserved, so give it a notice of its own.", field="regions"
+        )
 
 
 @transaction.atomic
@@ -69,6 +79,7 @@ def publish_notice(*, actor: Actor, notice_id: UUID, sends_mail: bool = True) ->
         raise Conflict("This notice is published already. Post an update instead.")
     if row.starts_at is None and row.ends_at and row.ends_at < now:
         raise Conflict("This notice has already ended. Correct its end, or give it a start.")
+    _require_no_disclosure(row.regions)
     row.is_draft, row.published_at = False, now
     row.starts_at = row.starts_at or now
     row.mailings += sends_mail

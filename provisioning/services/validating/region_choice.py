@@ -7,13 +7,13 @@ from functools import cache
 from typing import Any
 from uuid import UUID
 
-from provisioning import selectors as read
 from provisioning import sql
 from provisioning.domain import placement
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Backup, Channel, Region, Release, Size
+from provisioning.selectors.options import regions_of
 from tenants.actor import Actor
 from tenants.db_time import database_now
 
@@ -94,28 +94,31 @@ def resolve_request(request: ClusterRequest, organization_id: UUID, *, prefers_s
         NoRegionAvailable: the region is full, or no region matches.
     """
     if request.region:
-        found = _resolve_in_region(request, request.region)
-        _require_eligible(found[0], request)
+        found = _resolve_in_region(request, organization_id, request.region)
+        _require_eligible(found[0], request, organization_id)
         return found
     source = _region_of(request.from_backup, organization_id) if request.from_backup and prefers_source else None
     if source is not None:
-        found = _resolve_in_region(request, source)
-        has_release = not request.release or found[0].capacity.has_release(request.release)
-        if has_release and not placement.exclusion_reason(found[0].capacity, request.labels):
+        found = _resolve_in_region(request, organization_id, source)
+        if _is_candidate(found[0], request) and (not request.release or found[0].capacity.has_release(request.release)):
             return found
-    return _resolve_in_best_region(request)
+    return _resolve_in_best_region(request, organization_id)
 
 
-def _resolve_in_best_region(request: ClusterRequest) -> list[Any]:
+def _is_candidate(region: Region | None, request: ClusterRequest) -> bool:
+    return region is not None and not placement.exclusion_reason(region.capacity, request.labels)
+
+
+def _resolve_in_best_region(request: ClusterRequest, organization_id: UUID) -> list[Any]:
     """Resolve the request in the least utilized region. Choose again if it filled up before it was locked."""
     while True:
-        capacities = [region.capacity for region in read.regions()]
+        capacities = [region.capacity for region in regions_of(organization_id)]
         able = _with_release(capacities, request)
         best = placement.choose_region(able, request.labels) or placement.choose_region(capacities, request.labels)
         if best is None:
             raise NoRegionAvailable(placement.explain_no_region(capacities, request.labels), field="region")
-        found = _resolve_in_region(request, best.slug)
-        if not placement.exclusion_reason(found[0].capacity, request.labels):
+        found = _resolve_in_region(request, organization_id, best.slug)
+        if _is_candidate(found[0], request):
             return found
 
 
@@ -132,19 +135,26 @@ def _with_release(regions: list[placement.RegionCapacity], request: ClusterReque
     return [region for region in regions if region.has_release(version)]
 
 
-def _resolve_in_region(request: ClusterRequest, slug: str) -> list[Any]:
+def _resolve_in_region(request: ClusterRequest, organization_id: UUID, slug: str) -> list[Any]:
+    """A region that the organization may not use is None, like one that does not exist."""
     requested = {name: getattr(request, name) for name, _ in _CATALOGUE_MODELS} | {"region": slug}
     # PostgreSQL rejects NUL in parameters, and no name contains one.
-    values = sql.fetch(_lookup_statement(), {key: name.replace("\0", "\ufffd") for key, name in requested.items()})
+    names = {key: name.replace("\0", "\ufffd") for key, name in requested.items()}
+    values = sql.fetch(_lookup_statement(), {**names, "organization_id": organization_id})
     assert values is not None
     columns = iter(values)
-    return [sql.read_instance(model, columns) for _, model in _CATALOGUE_MODELS]
+    found: list[Any] = [sql.read_instance(model, columns) for _, model in _CATALOGUE_MODELS]
+    if found[0] is not None and not found[0].admits(organization_id, is_confined=next(columns)):
+        found[0] = None
+    return found
 
 
-def _require_eligible(region: Region | None, request: ClusterRequest) -> None:
+def _require_eligible(region: Region | None, request: ClusterRequest, organization_id: UUID) -> None:
     if region is None or (reason := placement.refusal_reason(region.capacity, request.labels)):
         available = ", ".join(
-            other.slug for other in read.regions() if not placement.refusal_reason(other.capacity, request.labels)
+            other.slug
+            for other in regions_of(organization_id)
+            if not placement.refusal_reason(other.capacity, request.labels)
         )
         is_full = False
         if region is None:
@@ -156,13 +166,18 @@ def _require_eligible(region: Region | None, request: ClusterRequest) -> None:
         raise error(f"{reason} Available: {available or 'none at present'}.", field="region")
 
 
-def require_capacity(region_id: str) -> Region:
-    """Lock a region and check that it has capacity for one more cluster. One query; needs the organization's lock.
+def require_capacity(region_id: str, organization_id: UUID) -> Region:
+    """Lock a region and check that it has capacity for one more cluster. Needs the organization's lock.
 
     Raises:
-        NoRegionAvailable: the region is full.
+        NoRegionAvailable: the region is full, or the organization may no longer use it.
     """
     region = Region.objects.select_for_update(no_key=True).get(pk=region_id)
+    if region not in regions_of(organization_id):
+        raise NoRegionAvailable(
+            f"Your organization can no longer use the region “{region_id}”. Create a cluster from the backup instead.",
+            field="region",
+        )
     if not region.capacity.has_room:
         raise NoRegionAvailable(
             f"The region “{region_id}” is full.",

@@ -90,7 +90,7 @@ def test_the_first_release_gets_only_one_node_with_one_partition(alice):
 @pytest.mark.usefixtures("region")
 def test_a_size_that_the_engine_cannot_run_is_neither_offered_nor_accepted(alice):
     cluster, size = create_healthy(alice, cluster_request()), add_size(2, 1, 1)
-    assert size not in (*selectors.catalogue().sizes, *selectors.sizes_for(cluster))
+    assert size not in (*selectors.catalogue(cluster.organization_id).sizes, *selectors.sizes_for(cluster))
     for error in (
         expect_error(services.create_cluster, actor=alice.actor, request=cluster_request(name="new", size=size.pk)),
         expect_error(services.resize_cluster, actor=alice.actor, cluster_id=cluster.pk, size=size.pk),

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 from django.db.models.functions import Now
@@ -79,7 +80,7 @@ def test_a_failed_rehearsal_reaches_no_team_and_stops_the_release(region, alice)
     assert "rehearsal has failed. It was killed." in fleet.run().stop_reason
     assert (PendingMaintenance.objects.count(), Backup.objects.get().error_message) == (0, "")
 
-    assert LATER_RELEASE not in {it.pk for row in selectors.catalogue().channels for it in row.releases.all()}
+    assert LATER_RELEASE not in {it.pk for row in selectors.catalogue(uuid4()).channels for it in row.releases.all()}
     with pytest.raises(InvalidSpec, match="was stopped"):
         services.create_cluster(actor=alice.actor, request=cluster_request(release=LATER_RELEASE))
     created = services.create_cluster(actor=alice.actor, request=cluster_request(channel="next"))

@@ -1,0 +1,200 @@
+"""Every way into a region obeys reservations and confinements, and other organizations do not see a reserved region."""
+
+import pytest
+from django.db.models.functions import Now
+from django.utils import timezone
+
+from common.errors import Conflict, InvalidRequest
+from provisioning import selectors, services
+from provisioning.errors import InvalidSpec, NoRegionAvailable
+from provisioning.models import Announcement, Cluster, Region
+from provisioning.monitoring.status.measuring import measure_regions
+from provisioning.selectors.service_notices import current_notices, public_notices
+from provisioning.services import regions
+from provisioning.services.moves.requests import move_cluster, recover_cluster
+from provisioning.services.operator.notices import apply_fields
+from tests.operator_site.operators import act
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import act_on_region, create_backup
+from tests.provisioning.moves.conftest import run_until
+
+pytestmark = pytest.mark.django_db
+
+
+@pytest.fixture(autouse=True)
+def without_local_region():
+    Region.objects.filter(pk="local").delete()
+
+
+def reserve(organization, slug):
+    act("organization_reserve_region", organization, region=slug)
+
+
+def confine(organization, *slugs):
+    act("organization_confine", organization, regions=list(slugs))
+
+
+def create(person, **fields):
+    return services.create_cluster(actor=person.actor, request=cluster_request(name="new", **fields)).cluster
+
+
+def list_offered(organization):
+    return [region.pk for region in selectors.catalogue(organization.pk).regions]
+
+
+@pytest.fixture(params=["reserved for another", "outside the confinement"])
+def barred(request, cluster, acorn, birch):
+    """Acorn's cluster in the region `pretend`. Acorn may not use the empty region `other`."""
+    if request.param == "reserved for another":
+        reserve(birch, "other")
+    else:
+        confine(acorn, "pretend")
+    return cluster
+
+
+def test_the_catalogue_offers_a_region_only_to_those_who_may_use_it(barred, acorn, birch):
+    assert "other" not in list_offered(acorn)
+    assert "other" in list_offered(birch)
+
+
+@pytest.mark.parametrize("slug", ["other", "nowhere"])
+def test_a_barred_region_is_refused_like_an_unknown_one(barred, alice, slug):
+    with pytest.raises(InvalidSpec) as refusal:
+        create(alice, region=slug)
+
+    assert refusal.value.message == f"Unknown region “{slug}”. Available: pretend."
+
+
+def test_placement_neither_chooses_nor_names_a_barred_region(barred, alice):
+    Region.objects.filter(pk="pretend").update(max_clusters=1)
+
+    with pytest.raises(NoRegionAvailable) as refusal:
+        create(alice, region="")
+
+    assert refusal.value.message == "No region can accept this cluster. pretend: it is full."
+
+
+def test_a_move_to_a_barred_region_is_refused(barred, alice):
+    with pytest.raises(InvalidSpec, match="there is no such region"):
+        move_cluster(actor=alice.actor, cluster_id=barred.pk, region="other")
+
+
+def test_a_drain_finds_no_place_in_a_barred_region(barred):
+    notes = act_on_region("drain", "pretend", pace="now", is_dry_run=True)
+
+    assert notes.endswith("“orders”: No other region can accept this cluster.")
+
+
+def test_a_recovery_finds_no_place_in_a_barred_region(barred, alice):
+    regions.record_unreachable("pretend", "It is not responding.")
+    act_on_region("declare-lost", "pretend")
+
+    with pytest.raises(NoRegionAvailable):
+        recover_cluster(actor=alice.actor, cluster_id=barred.pk)
+
+
+def test_placement_prefers_a_reserved_region_to_an_emptier_one(cluster, alice, acorn):
+    reserve(acorn, "pretend")
+
+    assert create(alice, region="").region_id == "pretend"
+
+
+def test_a_cluster_moves_into_its_reserved_region(cluster, alice, acorn):
+    reserve(acorn, "other")
+    confine(acorn, "other", "pretend")
+
+    operation = run_until(move_cluster(actor=alice.actor, cluster_id=cluster.pk))
+
+    assert operation.state == "succeeded"
+
+
+@pytest.fixture
+def stranded_backup(cluster, alice, acorn):
+    """The backup of a cluster that was deleted before its organization was confined to another region."""
+    backup = create_backup(alice, cluster)
+    Cluster.objects.update(deleted_at=Now(), lifecycle="deleted", due_at=None)
+    confine(acorn, "other")
+    return backup
+
+
+def test_a_copy_does_not_return_to_a_barred_region(stranded_backup, alice):
+    assert create(alice, region="", from_backup=stranded_backup.pk).region_id == "other"
+
+
+def test_a_restore_test_does_not_run_in_a_barred_region(stranded_backup, alice):
+    with pytest.raises(NoRegionAvailable, match="can no longer use"):
+        services.drill_backup(actor=alice.actor, backup_id=stranded_backup.pk)
+
+
+@pytest.mark.parametrize("slug", ["pretend", "other"])
+def test_a_region_is_not_reserved_while_a_stranger_is_in_it_or_on_the_way(cluster, alice, birch, slug):
+    move_cluster(actor=alice.actor, cluster_id=cluster.pk, region="other")
+
+    with pytest.raises(Conflict, match="such as “orders”"):
+        reserve(birch, slug)
+
+
+def test_a_region_is_not_reserved_while_a_stranger_is_confined_to_it(other, acorn, birch):
+    confine(acorn, "other")
+
+    with pytest.raises(Conflict, match="is confined to “other”"):
+        reserve(birch, "other")
+
+
+def test_an_organization_is_not_confined_while_it_has_a_cluster_elsewhere(cluster, acorn):
+    with pytest.raises(Conflict, match="such as “orders”"):
+        confine(acorn, "other")
+
+
+@pytest.mark.parametrize("slugs", [(), ("nowhere",), ("pretend", "other")])
+def test_an_organization_is_confined_only_to_regions_that_it_may_use(other, acorn, birch, slugs):
+    reserve(birch, "other")
+
+    with pytest.raises(InvalidSpec, match="Choose one or more of: pretend"):
+        confine(acorn, *slugs)
+
+
+def test_lifting_a_confinement_offers_all_regions_again(other, acorn):
+    confine(acorn, "other")
+
+    act("organization_lift_confinement", acorn)
+
+    assert list_offered(acorn) == ["other", "pretend"]
+
+
+def test_the_end_of_the_last_reservation_lets_no_stranger_in(other, acorn, birch):
+    reserve(birch, "other")
+
+    act("organization_end_reservation", birch, region="other")
+
+    assert list_offered(acorn) == ["pretend"]
+
+
+def test_a_shared_reservation_does_not_end_for_an_organization_with_clusters(cluster, acorn, birch):
+    reserve(acorn, "pretend")
+    reserve(birch, "pretend")
+
+    with pytest.raises(Conflict, match="such as “orders”"):
+        act("organization_end_reservation", acorn, region="pretend")
+
+
+def test_the_status_page_leaves_a_reserved_region_out(other, acorn):
+    reserve(acorn, "other")
+
+    assert [component.id for component in measure_regions(timezone.now())] == ["pretend/engines", "pretend/backups"]
+
+
+def test_a_reserved_regions_notice_reaches_only_its_users(cluster, alice, acorn):
+    reserve(acorn, "pretend")
+
+    Announcement.objects.create(kind="outage", text="Down", regions=["pretend"], published_at=Now())
+
+    assert public_notices() == []
+    assert [notice.row.text for notice in current_notices(alice.actor)] == ["Down"]
+
+
+def test_a_notice_does_not_name_a_reserved_region_beside_another(other, acorn):
+    reserve(acorn, "other")
+
+    with pytest.raises(InvalidRequest, match="a notice of its own"):
+        apply_fields(Announcement(), {"regions": ["other", "pretend"]})
