@@ -205,9 +205,17 @@ class Poll:
         return _decode_tasks(await self._run_on(partition, replace(fetch, limit=limit)))
 
     async def _run_on(self, partition: int, command: Fetch | ReadQueues) -> bytes:
-        if self._node.find_any_leader(partition) is None:
+        def release(late: bytes) -> None:
+            if isinstance(command, Fetch):
+                for task in _decode_tasks(late):
+                    self._release(task)
+
+        leader = self._node.find_any_leader(partition)
+        if leader is None:
             raise Unavailable(f"Partition {partition} has no leader. Try again soon.")
-        return await self._cluster.run(partition << PARTITION_SHIFT, command)
+        call = partial(self._cluster.run, partition << PARTITION_SHIFT, command)
+        is_own = leader == self._node.layout.cluster_node_id
+        return await self._node.ready_jobs.patience.ask(leader, call, release, is_own=is_own)
 
     async def _wait(self, wait_ms: int) -> list[LockedTask]:
         requests = []

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import aclosing, contextmanager, suppress
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.calls.jobs import PUSHED_JOBS, check_worker, read_request, read_wait_ms
 from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.partitions.poll_patience import find_hold_seconds
 from flowplane_engine.node.partitions.stream_pace import StreamPace
 from flowplane_engine.node.partitions.stream_watch import StreamWatch
 from flowplane_engine.node.partitions.waiters import HandedJob, Waiter
@@ -41,9 +44,11 @@ class RoutedJobCalls:
         wait_ms = read_wait_ms(request)
         remaining = request.maxJobsToActivate
         if not wait_ms:
+            hold_until = inf
             # A replica may not show the newest jobs yet, so ask each leader.
             for partition in self._node.ready_jobs.rotate(request.type):
-                if remaining and (jobs := await self._take(partition, request, remaining)):
+                if remaining and (jobs := await self._take(partition, request, remaining, hold_until)):
+                    hold_until = min(hold_until, time.monotonic() + find_hold_seconds(request.timeout))
                     remaining -= len(jobs)
                     with self._releasing_unsent(jobs):
                         yield gateway.ActivateJobsResponse(jobs=jobs)
@@ -83,30 +88,29 @@ class RoutedJobCalls:
         ]
 
     async def _take(
-        self, partition: int, request: gateway.ActivateJobsRequest, limit: int
+        self, partition: int, request: gateway.ActivateJobsRequest, limit: int, until: float = inf
     ) -> list[gateway.ActivatedJob]:
-        """Activate the jobs that a partition has now. A partition without a leader has none."""
+        """Activate the jobs that a partition has now. A partition whose leader does not answer in time has none."""
         poll = gateway.ActivateJobsRequest()
         poll.CopyFrom(request)
         poll.maxJobsToActivate = limit
         poll.requestTimeout = _NO_WAIT
-        # Once the leader is asked, its answer must be read even if the worker leaves, or the jobs would stay locked.
-        asking = self._background.start(self._ask(partition, poll))
+        leader = self._node.find_any_leader(partition)
         try:
-            return await asyncio.shield(asking)
-        except asyncio.CancelledError:
-            asking.add_done_callback(self._release_answer)
-            raise
-
-    async def _ask(self, partition: int, poll: gateway.ActivateJobsRequest) -> list[gateway.ActivatedJob]:
-        try:
-            return list((await self._leaders.call_once(partition, "ActivateJobs", poll)).jobs)
+            response: gateway.ActivateJobsResponse = await self._node.ready_jobs.patience.ask(
+                leader,
+                partial(self._leaders.call_once, partition, "ActivateJobs", poll),
+                lambda late: self._release(late.jobs),
+                until - time.monotonic(),
+                is_own=leader == self._node.layout.cluster_node_id,
+            )
         except (NotLeader, Unavailable):
             return []
         except Refused as error:
             if error.rpc_status is RpcStatus.UNAVAILABLE:
                 return []
             raise
+        return list(response.jobs)
 
     @contextmanager
     def _releasing_unsent(self, jobs: Iterable[gateway.ActivatedJob]) -> Iterator[None]:
@@ -115,10 +119,6 @@ class RoutedJobCalls:
         except (GeneratorExit, asyncio.CancelledError):
             self._release(jobs)
             raise
-
-    def _release_answer(self, asking: asyncio.Task[list[gateway.ActivatedJob]]) -> None:
-        if not asking.cancelled() and asking.exception() is None:
-            self._release(asking.result())
 
     def _release(self, jobs: Iterable[gateway.ActivatedJob]) -> None:
         for job in jobs:

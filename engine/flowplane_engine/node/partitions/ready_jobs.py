@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from zlib import crc32
 
 from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.partitions.poll_patience import PollPatience
 from flowplane_engine.node.partitions.waiters import Waiter, Waiters
 from flowplane_engine.support.tasks import BackgroundTasks
 
@@ -47,6 +48,7 @@ class ReadyJobs:
 
     def __init__(self, replicas: Mapping[int, Replica], remote: RemoteJobs) -> None:
         self.remote = remote
+        self.patience = PollPatience()
         remote.notice_offer = self._notice_offer
         self.waiters = Waiters(self._offer)
         self.served_at_leaders: Mapping[int, Collection[int]] = {}
