@@ -16,10 +16,18 @@ from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
 
+# A node keeps a burst of starts in its own cell. On a fast machine, these tests would count as one.
+ALWAYS_IN_ROTATION = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.node.gateway import placement
+placement.FEW_STARTS = 10**6
+main()
+"""
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cells(tmp_path_factory.mktemp("cells"), "--view", "yes") as cluster:
+    with Cells(tmp_path_factory.mktemp("cells"), "--view", "yes", program=("-c", ALWAYS_IN_ROTATION)) as cluster:
         yield cluster
         cluster.stop_all()
         assert not any(has_unhandled_failure(it.errors) for it in cluster.nodes.values()), cluster.errors()
