@@ -66,7 +66,6 @@ from flowplane_engine.core.tables.instances import (
 from flowplane_engine.core.tables.snapshot_rows import Tables, write_tables
 from flowplane_engine.core.tasks import user_tasks
 from flowplane_engine.core.variables import values
-from flowplane_engine.core.variables.output_collections import fits_in_job
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits.catching import EventCatcher
 from flowplane_engine.core.waits.conditions import Conditions
@@ -566,7 +565,7 @@ class Engine:
         if names:
             visible = join(values.select_visible(self.state.open_scopes, job.owner, names))
         else:
-            visible = values.visible_json(job.owner, fits_in_job)
+            visible = values.visible_json(job.owner)
         if job.listener_event and (listening := job.owner.listening) and listening.variables != NO_VARIABLES:
             # A task listener must see the variables that it is asked to accept or deny.
             proposed, _ = detach_types(listening.variables)

@@ -96,3 +96,8 @@ class OpenVariables:
         """Free the decoded values, which take many times the memory of their JSON."""
         self._values = None
         self._changed.clear()
+
+
+def append_item(items: bytes, item: bytes) -> msgspec.Raw:
+    """Return a JSON list that is not empty with one more item."""
+    return msgspec.Raw(b"%b,%b]" % (items[:-1], item))

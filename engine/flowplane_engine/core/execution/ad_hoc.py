@@ -28,9 +28,11 @@ from flowplane_engine.core.records.events import (
     LoopItemCompleted,
     LoopStarted,
     Step,
+    VariableAppended,
     WaitEnded,
 )
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.tasks.listeners import create_job
 from flowplane_engine.core.variables.output_collections import list_results, plan_replacement
@@ -54,6 +56,8 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.feel import Context
 
 ELEMENTS_VARIABLE = "adHocSubProcessElements"
+# A collection up to this size is written as a whole, which needs no higher data format.
+_SMALL_COLLECTION_BYTES = 1024
 
 
 class AdHocSubprocesses:
@@ -121,8 +125,23 @@ class AdHocSubprocesses:
         variables = encode_json({settings.results_name: list_results(instance, result)})
         require_room(self._tokens, instance, variables)
         tokens.written_bytes += len(result)
+        can_append = self._can_append(instance, settings.results_name)
         tokens.emit(LoopItemCompleted(instance.key, len(self._progress(instance).results), result))
-        tokens.write(instance.key, variables, instance.key)
+        if not can_append:
+            tokens.write(instance.key, variables, instance.key)
+            return
+        require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+        # The list is still copied in memory, so all of it counts towards the work of one command.
+        tokens.written_bytes += len(variables)
+        tokens.changes.note_update(instance, settings.results_name)
+        tokens.emit(VariableAppended(instance.key, settings.results_name, result))
+
+    def _can_append(self, instance: ElementInstance, name: str) -> bool:
+        """Return whether the log needs only the next result. The whole list each time would take quadratic space."""
+        if instance.loop is None or instance.loop.size_of_list <= _SMALL_COLLECTION_BYTES or name in instance.types:
+            return False
+        is_copy = self._state.open_scopes.read_fields(instance).get(name) == list_results(instance)
+        return is_copy and self._tokens.can_use_format(OUTAGES_FORMAT)
 
     def continue_after(self, parent: ElementInstance, completed: Element) -> None:
         """Continue after an element has completed in an ad hoc subprocess, or in one of its flows."""

@@ -408,4 +408,15 @@ class JobCancelled(Event, tag=57):
     key: int
 
 
+# Only data of format 7 or later has the following events.
+
+
+class VariableAppended(Event, tag=97):
+    """A variable of this scope, which is a list with items, gets one more."""
+
+    key: int
+    name: str
+    item: bytes
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

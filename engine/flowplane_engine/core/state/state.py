@@ -65,7 +65,7 @@ from flowplane_engine.core.variables.scopes import ancestors_of
 from flowplane_engine.core.variables.types import change_types
 from flowplane_engine.languages.bpmn.graph import Behavior, ResourceKind
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
-from flowplane_engine.languages.variable_json import NO_VARIABLES, split_list
+from flowplane_engine.languages.variable_json import NO_VARIABLES, append_item, join, split_list
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -220,6 +220,7 @@ class State:
             e.TokenArrived: self._add_token,
             e.ElementLeft: self._leave_element,
             e.VariablesSet: self._set_variables,
+            e.VariableAppended: self._append_to_variable,
             e.LoopStarted: self._start_loop,
             e.LoopItemCompleted: self._complete_item,
             e.LoopEnded: self._end_loop,
@@ -425,6 +426,10 @@ class State:
         instance.root.tree_size += len(instance.stored_variables) - before
         if event.types:
             change_types(instance, event.types)
+
+    def _append_to_variable(self, event: e.VariableAppended) -> None:
+        items = self.open_scopes.read_fields(self.instances[event.key])[event.name]
+        self._set_variables(e.VariablesSet(event.key, join({event.name: append_item(bytes(items), event.item)})))
 
     def _start_loop(self, event: e.LoopStarted) -> None:
         instance = self.instances[event.key]

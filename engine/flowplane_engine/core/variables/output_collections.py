@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Process
 
-# A larger collection reaches only the workers that ask for it by name.
-MAX_BYTES_IN_A_JOB: Final = 256 * 1024
 # This limits the copies of a collection for the called processes of all items together. A process that reads the
 # collection gets it regardless.
 MAX_COPIED_BYTES: Final = 4 * 1024 * 1024
@@ -50,16 +48,15 @@ def list_results(scope: ElementInstance, *new: bytes) -> msgspec.Raw:
     return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
 
 
-def fits_in_job(body: ElementInstance) -> bool:
-    """Return whether a worker that asks for all variables gets a multi-instance activity's collection."""
-    assert body.loop is not None
-    return body.loop.size_of_list <= MAX_BYTES_IN_A_JOB
-
-
 def is_copied_to(called: Process, body: ElementInstance) -> bool:
     """Return whether a called process that inherits all variables gets a multi-instance activity's collection."""
     assert body.loop is not None
-    is_small = body.loop.size_of_list * len(body.loop.items) <= MAX_COPIED_BYTES
+    assert body.element.loop is not None
+    size = body.loop.size_of_list
+    if body.element.loop.is_sequential:
+        # Only one copy exists at a time. The size at the start counts, so that all items get the same variables.
+        size = len(b"null,") * len(body.loop.items) + 1
+    is_small = size * len(body.loop.items) <= MAX_COPIED_BYTES
     return is_small or may_process_read(called, name_collection(body))
 
 

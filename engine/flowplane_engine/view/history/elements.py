@@ -90,6 +90,7 @@ class Elements:
             e.TokenArrived: self._add_token,
             e.ElementLeft: self._leave,
             e.VariablesSet: self.set_variables,
+            e.VariableAppended: self.collections.append,
             e.LoopStarted: self.collections.start,
             e.LoopItemCompleted: self.collections.set_result,
             e.CompensationStarted: self._start_compensation,
@@ -252,8 +253,7 @@ class Elements:
     def set_variables(self, event: e.VariablesSet) -> None:
         """Store variables of one scope, and note the write."""
         instance, _ = self.locate(event.key)
-        if event.variables.find(ENCODED_MARK) > 0:
-            self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
+        self.note_references(instance, event.variables)
         variables = split(event.variables)
         if self.is_restoring:
             noted_bytes = 0
@@ -267,6 +267,11 @@ class Elements:
         self._sampler.count(instance, noted_bytes + len(event.variables) + ROW_BYTES * len(variables))
         if event.types:
             self._change_types(instance, event.key, event.types)
+
+    def note_references(self, instance: int | None, content: bytes) -> None:
+        """Note the attachments to which some JSON of an instance refers."""
+        if content.find(ENCODED_MARK) > 0:
+            self._execute(ADD_REFERENCES, (instance, list_references(content)))
 
     def _change_types(self, instance: int | None, scope: int, types: dict[str, str]) -> None:
         for name, type_name in types.items():

@@ -14,14 +14,14 @@ import msgspec
 from flowplane_engine.core.records.causes import FROM_INPUT
 from flowplane_engine.core.records.events import VariablesSet
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.variable_json import join, split_list
+from flowplane_engine.languages.variable_json import append_item, join, split_list
 from flowplane_engine.view.history.definitions import read_step_xml
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, SMALL_COLLECTION_BYTES
 
 if TYPE_CHECKING:
     import sqlite3
 
-    from flowplane_engine.core.records.events import LoopItemCompleted, LoopStarted
+    from flowplane_engine.core.records.events import LoopItemCompleted, LoopStarted, VariableAppended
     from flowplane_engine.view.history.row_buffer import RowBuffer
     from flowplane_engine.view.history.variable_writes import VariableWrites
 
@@ -31,6 +31,9 @@ _STORE_PART: Final = "REPLACE INTO collection_parts VALUES (?, ?, ?, ?, ?)"
 _KEEP_WHOLE: Final = f"""
 REPLACE INTO large_values SELECT scope, name, '[' || group_concat(results) || ']'
 FROM (SELECT * {_PARTS} ORDER BY number)"""
+_READ_LIST: Final = """
+SELECT v.size, coalesce(l.value, v.value) FROM variables v LEFT JOIN large_values l USING (scope, name)
+WHERE (v.instance, v.scope, v.name) = (?, ?, ?)"""
 
 
 class _Elements(Protocol):
@@ -42,6 +45,8 @@ class _Elements(Protocol):
     def locate(self, key: int) -> tuple[int | None, int]: ...
 
     def set_variables(self, event: VariablesSet) -> None: ...
+
+    def note_references(self, instance: int | None, content: bytes) -> None: ...
 
 
 @dataclass(slots=True)
@@ -91,6 +96,23 @@ class OutputCollections:
             part[index] = event.result
             collection.changed_parts[number] = part
             self._note_change(collection, event.source)
+
+    def append(self, event: VariableAppended) -> None:
+        """Add a result to the variable of an ad hoc subprocess. The buffer must be empty."""
+        elements = self._elements
+        instance, _ = elements.locate(event.key)
+        for size, text in self._execute(_READ_LIST, (instance, event.key, event.name)).fetchall():
+            items = text.encode()
+            if len(items) == size:
+                variables = join({event.name: append_item(items, event.item)})
+                elements.set_variables(VariablesSet(event.key, variables, event.key))
+                return
+            # A full disk has left only the start of the list.
+            new_size = size + len(b",") + len(event.item)
+            elements.note_references(instance, event.item)
+            elements.buffer.variables.append((instance, event.key, event.name, elements.now, new_size, text))
+            write = VariablesSet(event.key, b"{}", event.key)
+            elements.writes.add_unknown(write, event.name, new_size, instance, elements.now)
 
     def migrate(self, key: int, step: int) -> None:
         """Give a collection the name that it has at its new step. The buffer must be empty."""

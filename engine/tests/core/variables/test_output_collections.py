@@ -5,6 +5,8 @@ import json
 import msgspec
 import pytest
 from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.limits.host import StaticHost
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.variables import output_collections
 from flowplane_engine.node.gateway.calls.user_task_rows import list_variables
 from tests.conformance.variable_models import keys_of, play, set_local
@@ -70,11 +72,11 @@ def test_a_modification_can_correct_it():
     assert scenario.complete("vote")["votes"] == [7, 1]
 
 
-def test_a_worker_must_name_a_large_one():
+def test_a_worker_gets_a_large_one_whether_or_not_it_names_it():
     scenario, _ = play(MULTI_INSTANCE, variables={"votes": "outer"})
     scenario.complete("vote", {"answer": "x" * 300_000})
     (job,) = scenario.take("vote")
-    assert "votes" not in scenario.job_variables(job)
+    assert scenario.job_variables(job)["votes"] == ["x" * 300_000, None]
     assert json.loads(scenario.engine.job_variables(job, {"votes"})) == {"votes": ["x" * 300_000, None]}
 
 
@@ -102,3 +104,34 @@ def test_an_event_subprocess_that_watches_it_adds_no_result():
     watch = b.event_subprocess("watch", b.start("seen", b.condition("=count(all) > 0"), False))
     scenario, key = play(b.ad_hoc("tools", [b.task("a")], [watch], active='=["a"]', results="all", result="=1"))
     assert scenario.results[key] == {"all": [1]}
+
+
+def test_it_does_not_vanish_from_the_later_of_sequential_calls(monkeypatch):
+    monkeypatch.setattr(output_collections, "MAX_COPIED_BYTES", 100)
+    scenario, _ = play(b.call("call", "called", loop=EACH))
+    scenario.complete("child", {"answer": "x" * 100})
+    assert scenario.complete("child")["votes"] == ["x" * 100, None]
+
+
+def collect_ad_hoc(count, common_format):
+    active = f'=for i in 0..{count} return "vote"'
+    tools = b.ad_hoc("tools", [service_task("vote")], active=active, results="votes", result="=answer")
+    scenario = Scenario(b.process(b.start(), tools), checks_each_command=False)
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
+    scenario.start()
+    for _ in range(count):
+        scenario.complete("vote", {"answer": "x" * 2000})
+    scenario.check()
+    return scenario
+
+
+def test_the_log_of_an_ad_hoc_subprocess_grows_only_with_its_results():
+    scenario = collect_ad_hoc(100, common_format=7)
+    assert len(msgspec.msgpack.encode(scenario.log)) < 100 * 2000 * 4
+    assert scenario.complete("vote")["votes"] == ["x" * 2000] * 100
+
+
+def test_beside_an_earlier_release_an_ad_hoc_subprocess_writes_the_whole_list():
+    scenario = collect_ad_hoc(3, common_format=6)
+    assert scenario.engine.state.format < 7
+    assert scenario.complete("vote")["votes"] == ["x" * 2000] * 3

@@ -79,3 +79,28 @@ def test_a_handler_shows_the_current_value_of_a_completed_collection():
     key = scenario.start()
     assert inputs_of(scenario, key, keys_of(scenario, "undo-book")[0]) == {"all": "[]", "loopCounter": "1"}
     assert scenario.complete("undo-book") == {"all": [], "loopCounter": 1}
+
+
+def start_ad_hoc():
+    active = '=for i in 1..5 return "vote"'
+    tools = b.ad_hoc("tools", [service_task("vote")], active=active, results="votes", result="=answer")
+    scenario = ViewScenario(b.process(b.start(), tools))
+    scenario.start()
+    return scenario
+
+
+@pytest.mark.parametrize("length", [2000, 20_000])
+def test_a_search_finds_the_results_that_an_ad_hoc_subprocess_has_appended(length):
+    scenario = start_ad_hoc()
+    answers = [f"{index}" + "ä" * length for index in range(4)]
+    for answer in answers:
+        scenario.complete("vote", {"answer": answer})
+    assert search(scenario) == [answers]
+
+
+def test_an_appended_result_counts_after_a_full_disk_has_cut_the_list():
+    scenario = start_ad_hoc()
+    scenario.complete("vote", {"answer": "x" * 70_000})
+    scenario.database.execute("DELETE FROM large_values")
+    scenario.complete("vote", {"answer": 1})
+    assert scenario.database.execute("SELECT size FROM variables WHERE name = 'votes'").fetchall() == [(70_006,)]
