@@ -16,6 +16,7 @@ from console.views.common import status_of
 from console.workflows.controls import CountField
 from console.workflows.editing import read_etag
 from console.workflows.page import Json, ViewPage, read_key, view_page
+from provisioning.domain.releases import Feature
 from provisioning.workflows.contract import max_length, members_of
 from tenants.roles import Permission
 
@@ -111,13 +112,16 @@ def erasure_new(page: ViewPage) -> HttpResponse:
         try:
             if "confirmed" in sent:
                 consent = {"max_instances": read_key(sent["confirmed"]), "cancel_running": "cancel_running" in sent}
+                if "keep_evaluations" in sent:
+                    consent["keep_evaluations"] = True
                 return redirect(
                     page.url("erasure", page.change("start_erasure", body=form.cleaned_data | consent)["id"])
                 )
             preview = page.change("start_erasure", body=form.cleaned_data | {"dry_run": True})
         except ControlPlaneError as error:
             form.add_error(None, error.message)
-    return page.render("erasure_new", {"form": form, "preview": preview}, status_of(form))
+    context = {"form": form, "preview": preview, "can_keep_evaluations": page.can_use(Feature.KEPT_EVALUATIONS)}
+    return page.render("erasure_new", context, status_of(form))
 
 
 @require_GET

@@ -56,6 +56,7 @@ class Feature(Enum):
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
     CELLS = auto()  # several cells form one cluster
+    KEPT_EVALUATIONS = auto()  # an erasure by business key can leave the direct evaluations of decisions
     LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
 
@@ -141,7 +142,12 @@ TABLE = (
             Feature.CELLS,
         ),
     ),
-    ReleaseEntry("1.9.0", EngineKind.OWN, data_format=7, adds=(Feature.LIVE_REVOCATION, Feature.REPLICA_REBUILD)),
+    ReleaseEntry(
+        "1.9.0",
+        EngineKind.OWN,
+        data_format=7,
+        adds=(Feature.KEPT_EVALUATIONS, Feature.LIVE_REVOCATION, Feature.REPLICA_REBUILD),
+    ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

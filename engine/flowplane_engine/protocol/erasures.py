@@ -20,6 +20,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         created_at: only data up to this time of the engine is erased.
         secret: the key of the digests. All erasures of a cluster have the same.
         business_key: its digest.
+        keeps_evaluations: that key matches no direct evaluation of a decision.
         topic_key: the digest of the hash that topics have in place of that key.
         roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
             same keys for other instances.
@@ -47,6 +48,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     requested_by: str = ""
     business_key: str = ""
     topic_key: str = ""
+    keeps_evaluations: bool = False
     roots: dict[str, int] = {}
     attachments: tuple[str, ...] = ()
     shared_attachments: tuple[str, ...] = ()

@@ -175,6 +175,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         nodes_with_old_data: those that keep files which no erasure can rewrite.
         sealed_for: the number of the freeze during which the view must change and send nothing, or 0.
         models: changes whenever a process is deployed or deleted.
+        common_format: the highest data format that all running nodes read.
         at_limit: the job types whose limits are used up.
         cluster_variables: None if the view has them already.
     """
@@ -200,6 +201,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     sealed_for: int = 0
     models: tuple[int, int] = (0, 0)
     runs_connectors_by_default: bool = False
+    common_format: int = 0
     at_limit: tuple[str, ...] = ()
     cluster_variables: list[ClusterVariable] | None = None
     cells: CellMap = CellMap()

@@ -297,6 +297,7 @@ class ViewChild:
             progress.use = resources.measure(_IDLE_REPORT_SECONDS)
         else:
             progress.use = None
+        progress.common_format = node.find_common_format()
         progress.paused = states[0].controls.paused
         progress.at_limit = self._reached_limits.list_types(progress.now)
         # A node that loads its state has no variables for a moment, and the view must keep the last ones.

@@ -92,11 +92,16 @@ class DraftedErasure(NamedTuple):
 
 
 async def draft_erasure(
-    request: ErasureRequest, business_key: str, instances: list[int], attachments: list[str]
+    request: ErasureRequest,
+    business_key: str,
+    instances: list[int],
+    attachments: list[str],
+    *,
+    keeps_evaluations: bool = False,
 ) -> DraftedErasure:
     """Return an erasure that is not stored yet. Raises `Refused`, also if a cell cannot tell what it has."""
     cells = request.view.cells
-    erasure = _begin(request, business_key)
+    erasure = replace(_begin(request, business_key), keeps_evaluations=keeps_evaluations)
     query = ErasureQuery(erasure, business_key, instances)
     # The own cell comes first, because its history goes on past `request.now` during a wait.
     found = {cells.own: await _find_matches.run_in(cells.own, request, query)}

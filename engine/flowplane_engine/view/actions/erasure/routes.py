@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.protocol.erasures import Erasure
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.refusals import Refused
@@ -93,7 +94,13 @@ async def start_erasure(
     business_key = body.business_key.strip()
     if sum(map(bool, (business_key, body.instances, body.documents))) != 1:
         raise Refused("Give either a business key, or the keys of instances, or the ids of documents.")
-    erasure, samples, shared = await draft_erasure(request, business_key, body.instances, body.documents)
+    # The view of an earlier release would erase them all the same.
+    if body.keep_evaluations and request.view.follower.progress.common_format < OUTAGES_FORMAT:
+        detail = "Keeping evaluations needs release 1.9.0 on all nodes. Nothing was changed."
+        raise Refused(f"{detail} Try again after the upgrade.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    erasure, samples, shared = await draft_erasure(
+        request, business_key, body.instances, body.documents, keeps_evaluations=body.keep_evaluations
+    )
     counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)
     if body.dry_run:
         return schemas.ErasurePreview(

@@ -33,6 +33,9 @@ class NewErasure(Input, kw_only=True):
         list[Key], msgspec.Meta(max_length=1000), about("Each is erased with its callers, and all that these called.")
     ] = []
     documents: Annotated[list[str], msgspec.Meta(max_length=1000), about("Their ids, also after a deletion.")] = []
+    keep_evaluations: Annotated[
+        bool, about("Leave the direct evaluations of decisions that have the business key as a value.", since="1.9.0")
+    ] = False
     cancel_running: Annotated[bool, about("Cancel instances that run. Otherwise they make the request fail.")] = False
     max_instances: Annotated[int, msgspec.Meta(ge=0), about("The request fails if more instances match.")] | None = None
     dry_run: Annotated[bool, about("If true, only count.", in_query=True)] = False

@@ -22,6 +22,7 @@ _AT_ONCE: Final = 1000
 # An event may have a megabyte.
 _EVENTS_AT_ONCE: Final = 50
 _EVALUATIONS_AT_ONCE: Final = 100
+_EVALUATIONS: Final = object()
 # A record has only the start of a long value, which is not valid JSON. So its texts and numbers are read one by one.
 _SCALAR: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|-?[0-9][0-9.eE+-]*')
 # An instance from a snapshot has the snapshot's time instead of its start.
@@ -84,7 +85,7 @@ class Search:
             for digest in [make_digest(secret, value)]
             for it in self._by_digest.get(digest, ())
             if digest not in it.roots or self._is_same_instance(it, it.roots[digest], time)
-            if time <= it.created_at and (place is None or place in (*it.event_keys, *it.variable_keys))
+            if time <= it.created_at and _covers(it, place)
         ]
         self.matched.update(found)
         return bool(found)
@@ -132,7 +133,11 @@ class Search:
         query = f"""evaluation, evaluated_at, inputs, rules, result, failure FROM decision_instances NOT INDEXED
             WHERE instance IS NULL AND evaluated_at <= ? AND {may_match}"""
         for rows in _scan(database, "rowid", query, (self._until,), limit=_EVALUATIONS_AT_ONCE):
-            yield [key for _, key, time, *record in rows if any(self.names(it, time) for it in _list_values(*record))]
+            yield [
+                key
+                for _, key, time, *record in rows
+                if any(self.names(it, time, _EVALUATIONS) for it in _list_values(*record))
+            ]
 
     def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of messages."""
@@ -236,6 +241,13 @@ class Search:
         if self._hint:
             return f"instr({column}, '{self._hint}')"
         return str(int(self._has_keys))
+
+
+def _covers(erasure: Erasure, place: object) -> bool:
+    """Return whether an erasure's business key counts at a place. None is a place where every key does."""
+    if place is _EVALUATIONS:
+        return not erasure.keeps_evaluations
+    return place is None or place in (*erasure.event_keys, *erasure.variable_keys)
 
 
 def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> set[str | None]:

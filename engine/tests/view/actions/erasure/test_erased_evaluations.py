@@ -71,3 +71,20 @@ def test_a_rebuilt_history_loses_it_again_and_keeps_a_later_one(scenario):
     scenario.wait(1)
     later = evaluate(scenario, ANN)
     assert list_remaining(scenario) == {later}
+
+
+def test_an_erasure_can_keep_the_evaluations_that_have_its_key_by_chance(scenario):
+    kept = evaluate(scenario, "somebody")
+    evaluate(scenario, ANN)
+    scenario.catch_up()
+    scenario.view.follower.progress.common_format = 7
+    scenario.change(path="erasures", business_key=ANN)
+    report = scenario.change(path="erasures", business_key="2", keep_evaluations=True)
+    assert report["evaluation_count"] == 0
+    assert list_remaining(scenario) == {kept}
+
+
+def test_keeping_them_is_refused_beside_a_release_that_would_erase_them(scenario):
+    scenario.view.follower.progress.common_format = 6
+    response = scenario.request("erasures", method="POST", body={"business_key": "2", "keep_evaluations": True})
+    assert response.status == 409
