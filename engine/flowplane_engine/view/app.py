@@ -80,7 +80,7 @@ class View:
         self._replicator = replicator
         self._append_events = append_events
         self.node = NodeClient(send_command, catch_up)
-        node_for_repairs = NodeClient(self._send_for_repair)
+        node_for_repairs = NodeClient(self._send_for_repair, catch_up)
         self.database = database
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))

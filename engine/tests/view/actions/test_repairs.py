@@ -1,12 +1,15 @@
 """Repairs on a real node. One has succeeded when the view shows it."""
 
+from contextlib import suppress
+
+import httpx
 import pytest
 from tests.languages.bpmn.build import end, exclusive, loop, process, receive_task, service_task, start, when
 from tests.languages.bpmn.build import message as message_event
 from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.node.rest.client import assert_refused, result_of
-from tests.view.client import find_view
+from tests.view.client import ViewClient, find_view
 
 # Instances that do not exist take as long as others, and need not be started. The view has a low priority, so on a busy
 # machine it could not store many more within a request's time.
@@ -211,3 +214,47 @@ def test_a_retry_computes_a_variable_once_for_all_incidents_that_see_it(client):
     assert repair(client, key, type="retry", expressions=expressions) == ("succeeded", None)
     found = sorted((it["variables"]["item"], it["variables"]["total"]) for it in client.take_jobs("twice"))
     assert found == [(10, 200), (20, 200)]
+
+
+@pytest.mark.product
+@pytest.mark.parametrize("names_preview", [True, False])
+def test_stale_instances_beyond_the_shown_changes_stay_unchanged_too(client, name, names_preview):
+    keys = [client.start(name, total=1) for _ in range(103)]
+    action = {"type": "set_variables", "variables": {"total": 2}}
+    client.ask("overview")
+    preview = result_of(client.request("POST", "repairs", json={"action": action, "instances": keys, "dry_run": True}))
+    action["expected_versions"] = {it["instance_key"]: it["version"] for it in preview["changes"]}
+    repair(client, keys[101], type="set_variables", variables={"other": 1})
+    repair(client, keys[102], type="set_variables", variables={"total": 7})
+
+    preview_id = preview["preview_id"] if names_preview else None
+    outcomes = finish(client, begin(client, action, instances=keys, preview_id=preview_id))
+
+    assert [state for state, _ in outcomes] == ["succeeded"] * 102 + ["failed"]
+    assert [read_total(client, key) for key in keys[100:]] == [["2"], ["2"], ["7"]]
+
+
+@pytest.mark.faults
+def test_a_kill_fails_no_instance_of_a_migration(tmp_path):
+    # The node dies at a command that the view has sent.
+    dying = """
+import os
+from flowplane_engine.__main__ import main
+from flowplane_engine.core.migration.migrator import Migrator
+Migrator.migrate = lambda *_: os._exit(1)
+main()
+"""
+    with NodeProcess(tmp_path / "data", "--view", "yes", program=("-c", dying)) as node:
+        node.deploy()
+        keys = [node.create() for _ in range(30)]
+        node.deploy(process(start(), service_task("pay"), service_task("pack"), end()))
+        with ViewClient(node.port) as client, suppress(httpx.TransportError):
+            client.ask("overview")
+            (target,) = client.post("process-definitions/search", filter={"version": 2})["items"]
+            begin(client, {"type": "migrate", "definition_key": target["processDefinitionKey"]}, instances=keys)
+        node.wait()
+
+        node.start("-m", "flowplane_engine")
+
+        with ViewClient(node.port) as client:
+            assert finish(client, 1) == [("succeeded", None)] * 30

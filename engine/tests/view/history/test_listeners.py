@@ -1,14 +1,7 @@
 """The view shows the jobs of listeners, and keeps them apart from their elements' own."""
 
-import asyncio
-
 import pytest
-from flowplane_engine.protocol.messages import Response
-from flowplane_engine.view.actions.repairs.actions import Cancel, Move
-from flowplane_engine.view.actions.repairs.runner import RepairRunner
-from flowplane_engine.view.actions.repairs.shares import RepairOrigin, RepairShare
 from flowplane_engine.view.history.projection import Projection
-from flowplane_engine.view.node_client.client import NodeClient
 from tests.languages.bpmn import build as b
 from tests.view.scenario import ViewScenario
 
@@ -83,20 +76,3 @@ def test_a_task_shows_its_state_and_corrections(follows):
     scenario.is_following = True
     scenario.complete("log")
     check("CANCELED", "bob")
-
-
-@pytest.mark.parametrize("action", [Cancel(), Move(source="x", target="y")], ids=["cancel", "move"])
-@pytest.mark.parametrize(("status", "state"), [(204, "succeeded"), (503, "failed")])
-def test_a_repair_does_not_fail_because_listeners_take_long(action, status, state):
-    task = b.user_task("x", native=True, listeners={"canceling": "log"})
-    scenario = ViewScenario(b.process(b.start(), task, b.service_task("y")))
-
-    async def send(command):
-        return Response(status, b'{"detail":"No leader."}')
-
-    runner, key = RepairRunner(scenario.database, scenario.view.follower, NodeClient(send), None), scenario.start()
-    repair = runner.add(RepairShare(action, [key]), {}, RepairOrigin("ada", None, scenario.now))
-    asyncio.run(runner._carry_out(action, repair, key, runner._plan(action, repair, key)))
-    scenario.view.follower.as_of = scenario.now + 60_000
-    runner._check(action, repair, key, scenario.now, scenario.engine.state.last_key)
-    assert [it["state"] for it in scenario.ask(f"repairs/{repair}/instances")["items"]] == [state]

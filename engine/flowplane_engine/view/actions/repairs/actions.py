@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.types import Key, about
 from flowplane_engine.protocol.variable_changes import VariableChange
@@ -19,6 +20,9 @@ if TYPE_CHECKING:
 _Id: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 _Variables: TypeAlias = Annotated[dict[str, msgspec.Raw], about("For `set_variables`, and to set before a `retry`.")]
 _AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
+_LAST_WRITE = """
+SELECT coalesce(max(changed_at), 0) FROM variables
+WHERE instance = ? AND ? IN (0, scope) AND name IN (SELECT value FROM json_each(?))"""
 # A repeat would apply an expression such as `amount * 100` to its own result.
 UNCONFIRMED_CHANGE = "The engine has not confirmed the change. Check the variable before you repeat it."
 _MAY_HAVE_CHANGED = "The variables may have been changed, so check them before you repeat the expressions. "
@@ -51,6 +55,10 @@ class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_on
         """
         raise NotImplementedError
 
+    def can_repeat(self, database: sqlite3.Connection, instance: int, created_at: int) -> bool:
+        """Return whether unconfirmed commands that show no effect may be planned again, even if they still arrive."""
+        return True
+
 
 class VariableAction(Action, kw_only=True, omit_defaults=True):
     """A repair that can write variables. Earlier releases read a stored one unless it uses a later member."""
@@ -68,10 +76,13 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
         dict[Key, _Id],
         about(
             "With `variables` or `expressions`: an instance's key to its `version` in a dry run's `changes`. "
-            "An instance whose old values have changed since then fails, and stays unchanged.",
+            "An instance whose old values have changed since then fails, and stays unchanged. "
+            "From engine 1.9.0 on, so does an instance beyond `changes` where one was written after the dry run.",
             since="1.8.0",
         ),
     ] = {}
+    # How far that dry run had read each partition.
+    previewed_at: Annotated[dict[int, int], about(internal=True)] = {}
 
     @property
     def sets_variables(self) -> bool:
@@ -87,6 +98,31 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
         """Return the element instances at which the variables are set. Raises `NothingToDo`."""
         raise NotImplementedError
 
+    def find_preview_time(self, instance: int) -> int | None:
+        """Return the time after which an instance without an expected version must not have changed, if any."""
+        if instance in self.expected_versions:
+            return None
+        return self.previewed_at.get(partition_of_key(instance))
+
+    def is_guarded(self, instance: int) -> bool:
+        """Return whether the engine gets a version, and so refuses to change the instance a second time."""
+        return instance in self.expected_versions or self.find_preview_time(instance) is not None
+
+    def find_last_write(self, database: sqlite3.Connection, instance: int) -> int:
+        """Return when the history has last seen a write of one of these variables, or 0."""
+        scope = (self.scope_key or instance) if isinstance(self, SetVariables) else 0
+        names = msgspec.json.encode([*self.variables, *self.expressions]).decode()
+        return int(database.execute(_LAST_WRITE, (instance, scope, names)).fetchone()[0])
+
+    def can_repeat(self, database: sqlite3.Connection, instance: int, created_at: int) -> bool:
+        """See `Action`. A repeat must neither compute a value twice, nor replace a later one."""
+        if not self.is_guarded(instance):
+            if self.expressions:
+                return False
+            if isinstance(self, Retry):
+                return True
+        return self.find_last_write(database, instance) < created_at
+
     def describe_change(self, database: sqlite3.Connection, instance: int) -> VariableChange:
         """Return the change of one instance. Raises `NothingToDo`."""
         return VariableChange(
@@ -99,7 +135,7 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
 
     def plan_checked_change(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """Return the command for a change that depends on the present values, or none for any other."""
-        if not self.expressions and instance not in self.expected_versions:
+        if not self.expressions and not self.is_guarded(instance):
             return []
         return [commands.change_variables(instance, self.describe_change(database, instance))]
 
@@ -212,7 +248,7 @@ class SetVariables(VariableAction, tag="set_variables", kw_only=True):
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         if self.expressions:
-            raise RepairFailed(UNCONFIRMED_CHANGE)
+            return UNCONFIRMED_CHANGE
         query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
         for name, value in self.variables.items():
             if database.execute(query, (instance, self.scope_key or instance, name)).fetchone() != (

@@ -48,6 +48,7 @@ class _DryRunPart(msgspec.Struct):
     Attributes:
         effects: for each condition, whether it excludes an instance, and how many have a value of another type.
         sources: the definition of each instance that would migrate.
+        times: the time of each partition's last record before the `changes` were read.
     """
 
     samples: dict[int, Sample]
@@ -55,6 +56,7 @@ class _DryRunPart(msgspec.Struct):
     changes: dict[int, InstanceChange] | None = None
     unserved_jobs: dict[str, int] = {}
     sources: dict[int, int] = {}
+    times: dict[int, int] = {}
 
 
 async def preview_repair(request: ViewRequest, previews: Previews, body: NewRepair, instances: list[int]) -> DryRun:
@@ -70,12 +72,14 @@ async def preview_repair(request: ViewRequest, previews: Previews, body: NewRepa
     warnings: list[str] = []
     for place, condition in enumerate(conditions):
         warnings += _warn(condition, [part.effects[place] for part in parts])
+    versions = {key: it["version"] for part in parts for key, it in (part.changes or {}).items() if it["version"]}
+    times = {partition: time for part in parts for partition, time in part.times.items()}
     preview: DryRun = {
         "instance_count": len(instances),
         "conditions": [it.describe() for it in conditions],
         "samples": [part.samples[key] for key in first for part in parts if key in part.samples],
         "warnings": warnings,
-        "preview_id": previews.add(instances),
+        "preview_id": previews.add(instances, versions, times),
     }
     if changes := [part.changes for part in parts if part.changes is not None]:
         preview["changes"] = [of_cell[key] for key in first for of_cell in changes if key in of_cell]
@@ -98,6 +102,8 @@ async def _read_part(request: ViewRequest, instances: _Previewed) -> _DryRunPart
     part.samples = _read_samples(request, instances.first[:_SAMPLES], conditions)
     action = narrow_action(request, body)
     if isinstance(action, VariableAction) and action.sets_variables and request.may(Scope.READ_VARIABLES):
+        await request.view.node.catch_up()
+        part.times = dict(request.database.execute("SELECT id, time FROM partitions"))
         part.changes = await preview_changes(request, action, instances.first, set(instances.own))
     if isinstance(action, Retry):
         part.unserved_jobs = count_unserved_jobs(request, action, instances.own)

@@ -1,36 +1,67 @@
-"""Remembers the instances of the latest dry runs, so that a confirmed repair takes no others."""
+"""Remembers the latest dry runs, so that a confirmed repair takes no other instances, and no later values."""
 
 from __future__ import annotations
 
 import hashlib
 from array import array
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
 _MAX_PREVIEWS: Final = 200
 _MAX_KEYS: Final = 500_000
+_MAX_RUNS: Final = 1000
+
+
+class _DryRun(NamedTuple):
+    """The digests of its instances and of the versions that it has shown, and how far it has read each partition."""
+
+    instances: str
+    versions: str
+    times: dict[int, int]
 
 
 class Previews:
     """They are kept only in memory, because another dry run replaces a lost one."""
 
     def __init__(self) -> None:
+        self._runs: dict[str, _DryRun] = {}
+        # Repeated dry runs share their instances.
         self._keys: dict[str, Sequence[int]] = {}
 
-    def add(self, instances: Sequence[int]) -> str:
-        """Remember these instances, and return their id."""
-        keys = array("q", instances)
-        preview_id = hashlib.sha256(keys).hexdigest()[:32]
-        self._keys.pop(preview_id, None)
-        self._keys[preview_id] = keys
+    def add(self, instances: Sequence[int], versions: Mapping[int, str], times: dict[int, int]) -> str:
+        """Remember a dry run, and return its id."""
+        run = _DryRun(_digest(instances), _digest(versions), times)
+        self._keys.pop(run.instances, None)
+        self._keys[run.instances] = array("q", instances)
         while len(self._keys) > _MAX_PREVIEWS or sum(map(len, self._keys.values())) > _MAX_KEYS:
             del self._keys[next(iter(self._keys))]
+        preview_id = _digest(run)
+        self._runs.pop(preview_id, None)
+        self._runs[preview_id] = run
+        if len(self._runs) > _MAX_RUNS:
+            del self._runs[next(iter(self._runs))]
         return preview_id
 
     def find(self, preview_id: str) -> set[int] | None:
         """Return a dry run's instances, unless they are forgotten."""
-        if preview_id in self._keys:
-            return set(self._keys[preview_id])
-        return None
+        run = self._runs.get(preview_id)
+        if run is None or run.instances not in self._keys:
+            return None
+        return set(self._keys[run.instances])
+
+    def find_times(self, preview_id: str | None, versions: Mapping[int, str]) -> dict[int, int]:
+        """Return the times of a dry run. Without an id, it is the latest one that has shown exactly these versions."""
+        if preview_id in self._runs:
+            return self._runs[preview_id].times
+        shown = _digest(versions)
+        return next((run.times for run in reversed(self._runs.values()) if run.versions == shown), {})
+
+
+def _digest(value: object) -> str:
+    if isinstance(value, dict):
+        value = sorted(value.items())
+    return hashlib.sha256(msgspec.msgpack.encode(value)).hexdigest()[:32]

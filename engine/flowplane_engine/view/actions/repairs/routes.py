@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
@@ -90,8 +91,20 @@ async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schem
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    times = {}
+    if isinstance(body.action, VariableAction) and body.action.expected_versions:
+        times = request.view.previews.find_times(body.preview_id, body.action.expected_versions)
     shares = await plan_shares(request, instances)
+    for share in shares.values():
+        _guard_unshown(share, times)
     return _describe(request, await add_repair(request, body.action, shares, body.requested_by))
+
+
+def _guard_unshown(share: RepairShare, times: dict[int, int]) -> None:
+    """Have the instances without a version checked by the dry run's times. A cell of an earlier release has none."""
+    if isinstance(share.action, VariableAction):
+        partitions = {partition_of_key(key) for key in share.instances if key not in share.action.expected_versions}
+        share.action.previewed_at = {partition: times[partition] for partition in partitions & times.keys()}
 
 
 async def add_repair(

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.core.records.freeze import FROZEN_REASON
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.actions.repairs.actions import (
     UNCONFIRMED_CHANGE,
@@ -24,6 +25,7 @@ from flowplane_engine.view.actions.repairs.actions import (
     Retry,
     SetVariables,
     StoredAction,
+    VariableAction,
 )
 from flowplane_engine.view.actions.repairs.shares import (
     ITEM_COUNT,
@@ -33,6 +35,7 @@ from flowplane_engine.view.actions.repairs.shares import (
     RepairShare,
     has_items,
 )
+from flowplane_engine.view.actions.repairs.variable_previews import guard_unshown_change
 from flowplane_engine.view.history.retention import TROUBLED_MS
 from flowplane_engine.view.history.tables.database import count_rebuilds, transaction
 from flowplane_engine.view.queries.interventions import (
@@ -48,10 +51,10 @@ if TYPE_CHECKING:
 
     from flowplane_engine.protocol.messages import Command
     from flowplane_engine.view.history.follower import Follower
-    from flowplane_engine.view.node_client.client import NodeClient
+    from flowplane_engine.view.node_client.client import NodeClient, Reply
 
-# The log does not have these, so a rebuild keeps them. An item is pending, suspended, sent, succeeded, failed or
-# skipped.
+# The log does not have these, so a rebuild keeps them. An item is pending, suspended, sent, waiting, succeeded,
+# failed or skipped. The engine has taken the command of a waiting one, whose listeners may run for any time.
 _TABLES: Final = """
 CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, action BLOB, requested_by TEXT,
     created_at INT, stopped_at INT, rebuilds INT);
@@ -93,10 +96,18 @@ _MAX_CHECKED: Final = 2000
 # A worker that fails again does so soon.
 _RETRY_SETTLES_MS: Final = 2 * SECOND
 _PATIENCE_MS: Final = 10 * SECOND
+_WAITING_SECONDS: Final = 1.0
+_WAITING: Final = f"""
+SELECT repair, rowid, instance, last_key FROM repair_items WHERE state = 'waiting' AND (repair, rowid) > (?, ?)
+ORDER BY repair, rowid LIMIT {_MAX_CHECKED}"""
+_HAS_NEW_LISTENER: Final = """
+SELECT 1 FROM jobs WHERE key > ?2 AND listener_event IN ('CANCEL', 'CANCELING') AND instance IN (
+    SELECT key FROM instances WHERE key = ?1 OR root = (SELECT coalesce(root, key) FROM instances WHERE key = ?1))"""
+_AWAITS_LISTENERS: Final = "The cancelled elements still wait for their listeners."
 
 
 class RepairRunner:
-    """Sends each instance's commands at most once. If their outcome is not known, the view decides."""
+    """Sends each instance's commands. If their outcome is not known, the view decides whether to repeat them."""
 
     def __init__(
         self,
@@ -114,8 +125,10 @@ class RepairRunner:
         self._delete = delete
         self.is_sending = False
         self._has_work = asyncio.Event()
-        # The sent items whose commands the engine has confirmed.
-        self._accepted: set[tuple[int, int]] = set()
+        # For the sent items that the engine has answered: whether it has taken their commands.
+        self._answers: dict[tuple[int, int], bool] = {}
+        self._last_waiting = 0, 0
+        self._waiting_due_at = 0.0
 
     def free_capacity(self, instance_count: int) -> bool:
         """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
@@ -168,14 +181,18 @@ class RepairRunner:
         return repair
 
     def stop(self, repair: int) -> None:
-        """Skip the instances that a repair has not begun with."""
+        """Skip the instances that a repair has not begun with, and wait for no listeners."""
         with transaction(self._database):
+            query = "SELECT 1 FROM repair_items WHERE state IN ('sent', 'waiting') AND repair = ?"
+            has_open_items = self._database.execute(query, (repair,)).fetchone()
+            query = "UPDATE repair_items SET state = 'succeeded' WHERE state = 'waiting' AND repair = ?"
+            self._database.execute(query, (repair,))
             self._want(repair, "stopped")
             skip = """UPDATE repair_items SET state = 'skipped', message = ?
                 WHERE state IN ('pending', 'suspended') AND repair = ?"""
-            if self._database.execute(skip, (STOPPED, repair)).rowcount:
+            if self._database.execute(skip, (STOPPED, repair)).rowcount or has_open_items:
                 values = self._follower.progress.now, repair
-                self._database.execute("UPDATE repairs SET stopped_at = ? WHERE id = ?", values)
+                self._database.execute("UPDATE repairs SET stopped_at = ? WHERE id = ? AND stopped_at IS NULL", values)
 
     def suspend(self, repair: int, *, is_suspended: bool = True) -> None:
         """Keep the instances that a repair has not begun with waiting, or go on with them."""
@@ -215,8 +232,11 @@ class RepairRunner:
             self.stop_outdated()
             sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
             pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
+            has_waiting = self._check_waiting()
             if not self._delete_some() and not sent and not pending:
-                await self._has_work.wait()
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_WAITING_SECONDS if has_waiting else None):
+                        await self._has_work.wait()
                 continue
             follower = self._follower
             self.is_sending = True
@@ -236,6 +256,20 @@ class RepairRunner:
             self.is_sending = False
             await asyncio.sleep(_PAUSE_SECONDS)
 
+    def _check_waiting(self) -> bool:
+        """Check the next portion of the waiting items if that is due, and return whether there are any."""
+        database = self._database
+        if self._follower.state == "current" and time.monotonic() >= self._waiting_due_at:
+            self._waiting_due_at = time.monotonic() + _WAITING_SECONDS
+            items = database.execute(_WAITING, self._last_waiting).fetchall()
+            self._last_waiting = items[-1][:2] if len(items) == _MAX_CHECKED else (0, 0)
+            actions = self._read_actions({item[0] for item in items})
+            with transaction(database):
+                for repair, _, instance, last_key in items:
+                    if repair in actions and not actions[repair].find_problem(database, instance, last_key):
+                        self._mark(repair, instance, "succeeded")
+        return bool(database.execute("SELECT 1 FROM repair_items WHERE state = 'waiting'").fetchone())
+
     def _delete_some(self) -> bool:
         """Go on with the deletions, and return whether there were any. Repeating one does no harm."""
         items = self._database.execute(_DELETIONS, ("pending", _DELETED_AT_ONCE)).fetchall()
@@ -248,19 +282,18 @@ class RepairRunner:
         return bool(items)
 
     async def _cancel_unseen(self, repair: int, instance: int) -> None:
-        """Cancel an instance whose present the view does not have. The engine's answer decides."""
+        """Cancel an instance whose present the view does not have."""
         self._mark(repair, instance, "sent")
         now = self._follower.progress.now
         reply = await self._node.send(*Cancel().plan(self._database, instance))
         if reply.is_success:
             record_repaired(self._database, repair, instance, [], now)
-            self._mark(repair, instance, "succeeded")
+            self._begin_waiting(repair, instance)
             return
         if reply.status == HTTPStatus.NOT_FOUND:
-            state = "skipped"
+            self._mark(repair, instance, "skipped", reply.detail)
         else:
-            state = "failed"
-        self._mark(repair, instance, state, reply.detail)
+            self._note_failure(repair, instance, reply, reply.detail)
 
     def stop_outdated(self) -> None:
         """Stop the repairs from before a rebuild. After a restore, a key may belong to another instance."""
@@ -281,7 +314,7 @@ class RepairRunner:
             except (msgspec.MsgspecError, UnicodeError):
                 self._database.execute(
                     "UPDATE repair_items SET state = 'failed', message = ? "
-                    "WHERE state IN ('pending', 'sent') AND repair = ?",
+                    "WHERE state IN ('pending', 'sent', 'waiting') AND repair = ?",
                     ("This release cannot read the operation. Check the instance, and start it again.", repair),
                 )
         return actions
@@ -304,19 +337,19 @@ class RepairRunner:
     async def _carry_out(self, action: StoredAction, repair: int, instance: int, commands: list[Command]) -> None:
         now = self._follower.progress.now
         elements = action.list_elements(self._database, instance)
+        if commands and isinstance(action, VariableAction):
+            commands = await self._guard(action, repair, instance, commands)
         for command in commands:
             reply = await self._node.send(command)
             if not reply.is_success:
                 detail = reply.detail
-                if isinstance(action, Retry) and action.expressions:
+                if isinstance(action, VariableAction) and action.expressions:
                     if command is not commands[0]:
                         # This also keeps a move from planning the instance again, and so computing the values twice.
                         detail = f"The variables were changed, so retry without the expressions. {detail}"
                     elif reply.is_outcome_unknown and detail != FROZEN_REASON:
-                        # The history cannot show whether the values were computed.
-                        self._mark(repair, instance, "failed", UNCONFIRMED_CHANGE)
-                        return
-                self._mark(repair, instance, "sent" if reply.is_outcome_unknown else "failed", detail)
+                        detail = UNCONFIRMED_CHANGE
+                self._note_failure(repair, instance, reply, detail)
                 return
             if command is commands[0]:
                 record_repaired(self._database, repair, instance, elements, now)
@@ -325,7 +358,37 @@ class RepairRunner:
             self._mark(repair, instance, "succeeded")
         elif commands:
             self._mark(repair, instance, "sent")
-            self._accepted.add((repair, instance))
+            self._answers[repair, instance] = True
+
+    async def _guard(
+        self, action: VariableAction, repair: int, instance: int, commands: list[Command]
+    ) -> list[Command]:
+        """Return the commands with a version for an instance that the dry run has not shown, or none if it is stale."""
+        if (previewed_at := action.find_preview_time(instance)) is None:
+            return commands
+        try:
+            async with asyncio.timeout(_PATIENCE_MS / SECOND):
+                change = await guard_unshown_change(self._database, self._node, action, instance, previewed_at)
+        except (NothingToDo, TimeoutError):
+            self._plan_again(repair, instance)
+        except Refused as refusal:
+            if refusal.status == HTTPStatus.SERVICE_UNAVAILABLE:
+                self._plan_again(repair, instance)
+            else:
+                self._mark(repair, instance, "failed", refusal.detail)
+        else:
+            return [change, *commands[1:]]
+        return []
+
+    def _note_failure(self, repair: int, instance: int, reply: Reply, detail: str) -> None:
+        # The engine has done nothing, so the instance is planned again after the move.
+        if detail == FROZEN_REASON:
+            self._plan_again(repair, instance)
+            return
+        self._mark(repair, instance, "sent" if reply.is_outcome_unknown else "failed", detail)
+        # Unlike an outage, a defect would meet every repeat.
+        if reply.status == HTTPStatus.INTERNAL_SERVER_ERROR:
+            self._answers[repair, instance] = False
 
     def _check(self, action: StoredAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
         age = self._follower.as_of - sent_at
@@ -342,22 +405,42 @@ class RepairRunner:
             return
         if not problem:
             self._mark(repair, instance, "succeeded")
-        elif age > _PATIENCE_MS and (repair, instance) in self._accepted and isinstance(action, Cancel | Move | Modify):
-            self._mark(repair, instance, "succeeded", "The cancelled elements still wait for their listeners.")
         elif abs(age) > _PATIENCE_MS:
-            self._accepted.discard((repair, instance))
-            self._database.execute(
+            self._settle(action, repair, instance, last_key, problem)
+
+    def _settle(self, action: StoredAction, repair: int, instance: int, last_key: int, problem: str) -> None:
+        """Decide on an item whose effect the history should have shown by now."""
+        database = self._database
+        is_accepted = self._answers.pop((repair, instance), None)
+        (created_at,) = database.execute("SELECT created_at FROM repairs WHERE id = ?", (repair,)).fetchone()
+        if isinstance(action, Move | Modify) and database.execute(_HAS_NEW_LISTENER, (instance, last_key)).fetchone():
+            # The answer may be lost, and the engine would refuse to move a cancelled token again.
+            is_accepted = True
+        if is_accepted and isinstance(action, Cancel | Move | Modify):
+            self._begin_waiting(repair, instance, _AWAITS_LISTENERS)
+        elif is_accepted is None and action.can_repeat(database, instance, created_at):
+            self._plan_again(repair, instance)
+        else:
+            database.execute(
                 "UPDATE repair_items SET state = 'failed', message = coalesce(message, ?) "
                 "WHERE repair = ? AND instance = ?",
                 (problem, repair, instance),
             )
 
+    def _begin_waiting(self, repair: int, instance: int, message: str | None = None) -> None:
+        self._mark(repair, instance, "succeeded" if self._matches(repair, "stopped_at") else "waiting", message)
+
+    def _plan_again(self, repair: int, instance: int) -> None:
+        if self._matches(repair, "stopped_at"):
+            self._mark(repair, instance, "skipped", STOPPED)
+        else:
+            self._mark(repair, instance, "suspended" if self._matches(repair, has_items("suspended")) else "pending")
+
+    def _matches(self, repair: int, condition: str) -> bool:
+        return bool(self._database.execute(f"SELECT 1 FROM repairs WHERE id = ? AND {condition}", (repair,)).fetchone())
+
     def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
-        self._accepted.discard((repair, instance))
-        # The engine has done nothing, so the instance is planned again after the move.
-        if message == FROZEN_REASON:
-            state = "pending"
-            message = None
+        self._answers.pop((repair, instance), None)
         if state == "sent":
             self._last_sent_at = time.monotonic()
         query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"

@@ -19,7 +19,7 @@ CREATE TABLE IF NOT EXISTS repair_shares (repair INT, cell INT, work BLOB, wante
     suspended INT DEFAULT 0, succeeded INT DEFAULT 0, failed INT DEFAULT 0, skipped INT DEFAULT 0,
     stopped INT DEFAULT 0, changed_at INT, revision INT DEFAULT 0, PRIMARY KEY (repair, cell));
 """
-UNFINISHED: Final = "'pending', 'suspended', 'sent'"
+UNFINISHED: Final = "'pending', 'suspended', 'sent', 'waiting'"
 STOPPED: Final = "The batch operation was stopped."
 # The items that each count of a share stands for.
 COUNTED_ITEMS: Final = {

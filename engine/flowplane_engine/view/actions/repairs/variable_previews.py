@@ -18,8 +18,13 @@ from flowplane_engine.view.queries.business_keys import show_identity
 from flowplane_engine.view.queries.instances import INSTANCE
 
 if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.protocol.messages import Command
+    from flowplane_engine.protocol.variable_changes import VariableChange
     from flowplane_engine.view.actions.repairs.actions import VariableAction
     from flowplane_engine.view.actions.repairs.schemas import InstanceChange
+    from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.queries.request import ViewRequest
 
 MAX_PREVIEWED: Final = 100
@@ -50,13 +55,34 @@ async def refuse_stale_change(request: ViewRequest, action: VariableAction, inst
         raise Refused(STALE_CHANGE, HTTPStatus.CONFLICT, "INVALID_STATE")
 
 
+async def guard_unshown_change(
+    database: sqlite3.Connection, node: NodeClient, action: VariableAction, instance: int, previewed_at: int
+) -> Command:
+    """Return the change of an instance that the dry run has not shown, with the version that it had then.
+
+    The history proves that nothing was written until the version is read, and the engine checks the time after that.
+
+    Raises:
+        Refused, NothingToDo: nothing must be sent.
+    """
+    change = action.describe_change(database, instance)
+    change.expected_version = (await _read_preview(node, instance, change, 0)).version
+    await node.catch_up()
+    if action.find_last_write(database, instance) > previewed_at:
+        raise Refused(STALE_CHANGE, HTTPStatus.CONFLICT, "INVALID_STATE")
+    return commands.change_variables(instance, change)
+
+
 async def _ask(request: ViewRequest, action: VariableAction, instance: int, max_bytes: int) -> ChangePreview:
     try:
         change = action.describe_change(request.database, instance)
-        command = commands.preview_variables(instance, change, max_bytes)
-        response = await request.view.node.fetch(command)
+        return await _read_preview(request.view.node, instance, change, max_bytes)
     except (NothingToDo, Refused) as reason:
         return ChangePreview(None, [], str(reason))
+
+
+async def _read_preview(node: NodeClient, instance: int, change: VariableChange, max_bytes: int) -> ChangePreview:
+    response = await node.fetch(commands.preview_variables(instance, change, max_bytes))
     return msgspec.json.decode(response, type=dict[str, ChangePreview])["preview"]
 
 
