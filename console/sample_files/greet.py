@@ -18,7 +18,9 @@ async def main() -> None:
         authorization_server=os.environ["ZEEBE_AUTHORIZATION_SERVER_URL"],
         audience=os.environ["ZEEBE_TOKEN_AUDIENCE"],
     )
-    client, worker = ZeebeClient(channel), ZeebeWorker(channel)
+    # By default, pyzeebe stops for good after ten connection errors.
+    client = ZeebeClient(channel, max_connection_retries=-1)
+    worker = ZeebeWorker(channel, max_connection_retries=-1)
     await client.deploy_resource("greet.bpmn")
 
     worker.task(task_type="greet")(greet)

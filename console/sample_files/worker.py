@@ -20,7 +20,8 @@ async def main() -> None:
         authorization_server=os.environ["ZEEBE_AUTHORIZATION_SERVER_URL"],
         audience=os.environ["ZEEBE_TOKEN_AUDIENCE"],
     )
-    worker = ZeebeWorker(channel)
+    # By default, pyzeebe stops for good after ten connection errors.
+    worker = ZeebeWorker(channel, max_connection_retries=-1)
     worker.task(task_type="JOB_TYPE")(handle)
     await worker.work()
 

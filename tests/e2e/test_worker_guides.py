@@ -15,14 +15,10 @@ from flowplane_engine.pytest_plugin.process import running_engine
 
 from embedded.setup import CHECKOUT, VENV
 from tests.e2e.stack import Stack
+from tests.e2e.worker_programs import COMMANDS, FILE, GUIDES, LANGUAGES
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(1800)]
 
-GUIDES = CHECKOUT / "docs/build"
-LANGUAGES = ("python", "java", "javascript")
-# A guide introduces each file with a sentence that ends like "as `worker.py`:".
-FILE = re.compile(r"\sas\s`([^`]+)`:\n\n```\w+\n(.*?)```", re.S)
-COMMANDS = re.compile(r"```sh\n(.*?)```", re.S)
 EXPECTED_OUTPUT = re.compile(r"^# (.+)", re.M)
 
 

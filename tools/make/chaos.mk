@@ -43,7 +43,7 @@ chaos-operations: setup-development #: Check 2,000 simulated histories of operat
 
 chaos-cases: setup-faults setup-servers setup-browser #: Run the control plane's slow cases that have no name of their own
 	$(PYTEST) -n 2 -m "chaos and not kubernetes" --ignore tests/provisioning/simulation \
-		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves pairs releases samples) \
+		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves pairs releases samples worker_outages) \
 		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/local/test_local_replicated_engines) $(ARGS)
 
 chaos-nodes: setup-development #: Test local clusters of several nodes, their growth, and the closing of an organization
@@ -57,7 +57,7 @@ chaos-waves: setup-development #: Kill the clock process during fleet upgrades o
 	$(PYTEST) -m chaos tests/e2e/test_fleet_upgrade.py tests/provisioning/waves/test_crashes.py $(ARGS)
 
 chaos-samples: setup-servers #: Install each client, and run its sample and its worker guide (needs Java, Maven and Node.js)
-	$(PYTEST) -m chaos tests/e2e/test_samples.py tests/e2e/test_worker_guides.py $(ARGS)
+	$(PYTEST) -m chaos tests/e2e/test_samples.py tests/e2e/test_worker_guides.py tests/e2e/test_worker_outages.py $(ARGS)
 
 chaos-product: setup-development #: Kill the product's processes at random, under load (SEED=1)
 	$(BIN)/python -m tools.bench.chaos $(if $(SEED),--seed $(SEED))
