@@ -155,3 +155,20 @@ def test_the_report_of_an_earlier_engine_says_that_evaluations_stay(alice, clust
     report = {"state": "clean", "log_clean_at": database_now().isoformat(), "notes": [], **counts}
     add_backups(alice.actor, selectors.cluster(alice.actor, cluster.pk), report)
     assert ("decision-instances" in str(report["notes"])) is has_note
+
+
+@pytest.mark.product
+@pytest.mark.engine
+def test_the_console_offers_to_keep_evaluations_that_match_by_chance(view, view_engine, api, browser, alice):
+    decision = """<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="r" name="R" namespace="n">
+      <decision id="discount" name="Discount"><literalExpression><text>10</text></literalExpression></decision>
+    </definitions>"""
+    view_engine.command("deployments", files={"resources": ("discount.dmn", decision)})
+    view_engine.command("decision-definitions/evaluation", {"decisionDefinitionId": "discount"})
+    pages = browser(alice)
+    form = f"{view}/erasures/new"
+    assert "Keep 1 decision evaluation" in pages.post(form, {"business_key": "10"}).text
+
+    report = pages.post(form, {"business_key": "10", "confirmed": 0, "keep_evaluations": "on"}).url
+
+    assert api(alice).get(f"/api/v1{report}").json()["evaluation_count"] == 0
