@@ -57,7 +57,7 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.records.freeze import Freeze
 from flowplane_engine.core.records.requests import ClusterVariable, JobAmount
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.snapshot import list_tables, load_state
 from flowplane_engine.core.state.state import State
 from flowplane_engine.core.tables.instances import (
@@ -154,6 +154,11 @@ class Engine:
         self._tokens.host = host or StaticHost()
         self._tokens.cells = cells or CellFacts()
         self._tokens.budgets.take_over(memory_limits, self._tokens.host)
+        self._restart_ordering()
+
+    def _restart_ordering(self) -> None:
+        self._catcher.turns.restart()
+        self._catcher.retention.restart()
 
     def contain_failures(self, report: Callable[[Exception], None]) -> None:
         """From now on, a step that fails unexpectedly before it changes anything is reported and gets an incident."""
@@ -205,6 +210,7 @@ class Engine:
         if now < self.state.now:
             self._tokens.emit(ClockSetBack(self.state.now - now))
             self._tokens.chains.forget_before(None)
+            self._restart_ordering()
         self.state.now = now
 
     def next_due(self) -> int | None:
@@ -256,7 +262,7 @@ class Engine:
                     return
                 try:
                     self._tokens.emit(RequestReceived(sender, number))
-                    self._fulfil(request)
+                    self._fulfil(sender, request)
                     self._execution.run()
                 except Exception as error:
                     raise ReceiptFailed(sender, number) from error
@@ -265,17 +271,19 @@ class Engine:
         """Do these requests in place of the lost ones up to a number (`core.commands.recovery`)."""
         self._tokens.emit(RequestReceived(sender, number))
         for request in repeated:
-            self._fulfil(request)
+            self._fulfil(sender, request)
         self._job_limits.settle(repeats=True)
 
     def settle_job_limits(self) -> bool:
         """Ask for shares of job limits, or give them back. Call this after handing out jobs, until it returns False."""
         return self._job_limits.settle()
 
-    def _fulfil(self, request: requests.PartitionRequest) -> None:
+    def _fulfil(self, sender: int, request: requests.PartitionRequest) -> None:
+        self._catcher.retention.note_request(request)
         match request:
             case requests.AddProcess():
                 self._deployments.receive(request)
+                self._catcher.turns.raise_format()
             case requests.AddDecisions() | requests.AddForm():
                 self._tokens.written_bytes += len(request.content)
                 self._deployments.add_resource(request)
@@ -284,7 +292,7 @@ class Engine:
             case requests.Subscribe():
                 self._messages.subscribe(request)
             case requests.Unsubscribe():
-                self._messages.take_unsubscription(request)
+                self._messages.unsubscribe(request.key, request.name, request.correlation_key)
             case requests.DeliverMessage():
                 self._messages.take_delivery(request)
             case requests.ReturnMessage():
@@ -301,6 +309,16 @@ class Engine:
                 self._job_limits.take_report(request)
             case requests.SetClusterVariables():
                 adopt_variables(self._tokens, request)
+            case requests.AskProgress():
+                require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+                self._catcher.turns.progress.answer(sender, request)
+            case requests.TellProgress():
+                self._catcher.turns.take_answer(sender, request)
+            case requests.AskOldest():
+                require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+                self._catcher.retention.take_question(sender)
+            case requests.TellOldest():
+                self._catcher.retention.take_answer(sender, request.time)
             case requests.Renumber():
                 # The mark asks nothing of the receiver.
                 pass
@@ -341,6 +359,7 @@ class Engine:
     ) -> list[Deployed]:
         """Deploy files atomically. What has not changed keeps its version."""
         deployed = self._deployments.deploy(resources, max_format, checked or {}, preview_id, choice)
+        self._catcher.turns.raise_format()
         self._execution.run()
         return deployed
 
@@ -536,6 +555,11 @@ class Engine:
         """Fire an instance's timer before it is due. A cycle continues with the occurrence after this one."""
         self._catcher.fire_timer(find_waiting_timer(self.state, key))
         self._execution.run()
+
+    def release_timers(self, key: int) -> None:
+        """Let the held timers of a process instance fire, although another partition may have an earlier message."""
+        if not self._catcher.turns.release(self._find_process_instance(key)):
+            raise CommandRejected(RejectionCode.INVALID_STATE, "No timer of this instance waits for another partition.")
 
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.find_instance(key)

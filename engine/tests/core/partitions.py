@@ -83,6 +83,9 @@ class Partitions:
         while any(outbox.pending for engine in self.leaders.values() for outbox in engine.state.outboxes.values()):
             for sender, receiver in permutations(self.ids, 2):
                 self.carry(sender, receiver)
+            for partition, leader in self.leaders.items():
+                while leader.state.holds and leader.next_due() <= self.now:
+                    self.do(partition, "process_due")
         for partition, leader in self.leaders.items():
             follower = self.followers[partition].engine
             follower.state.now = leader.state.now

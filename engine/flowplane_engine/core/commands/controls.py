@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.partitioning import ALL_OTHERS
-from flowplane_engine.core.records.events import ControlsChanged, LogPurged
+from flowplane_engine.core.records.events import ControlsChanged, LogPurged, SignalsDropped
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
 
 if TYPE_CHECKING:
@@ -24,6 +24,9 @@ def change_controls(tokens: Tokens, controls: Controls, max_format: int) -> None
 def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
     """See `LogPurged`. Raises `CommandRejected`."""
     require_format(tokens, CONTROLS_FORMAT, max_format)
+    if kept := tokens.state.kept_signals.signals:
+        # Their variables may be what was erased.
+        tokens.emit(SignalsDropped(len(kept)))
     tokens.emit(LogPurged(padding))
 
 

@@ -21,15 +21,18 @@ from flowplane_engine.core.tables.instances import (
     Job,
     MessageSubscription,
     PostponedStep,
+    SignalSubscription,
     Timer,
     Wait,
 )
-from flowplane_engine.core.waits.delayed import UNNOTICED_OUTAGE_MS
+from flowplane_engine.core.waits.held_arrivals import HeldArrivals
+from flowplane_engine.core.waits.progress import PATIENCE_MS
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.core.execution.execution import Execution
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.tables.message_buffer import Message
     from flowplane_engine.core.waits.catching import EventCatcher
     from flowplane_engine.core.waits.conditions import Conditions
     from flowplane_engine.core.waits.messages import MessageBroker
@@ -59,7 +62,9 @@ class DueItems:
         execution: Execution,
     ) -> None:
         self._waits_for_memory = False
-        self._has_kept_messages = False
+        self._turns = catcher.turns
+        self._retention = catcher.retention
+        self._arrivals = HeldArrivals(tokens, catcher, messages)
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -74,7 +79,7 @@ class DueItems:
         """Return when `process` has something to do, or earlier."""
         if (
             self._waits_for_memory
-            or (self._has_kept_messages and not self._tokens.cells.lacks_subscriptions)
+            or self._turns.should_raise_format()
             or self._state.signals
             or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
         ):
@@ -82,6 +87,9 @@ class DueItems:
         first = self._state.due.first
         if expiry := self._state.attachments.find_due():
             first = min(first or expiry[0], expiry[0])
+        for time in (self._turns.find_next(), self._retention.find_next()):
+            if time is not None:
+                first = min(first or time, time)
         if self._refused_starts:
             return min(first or self._retry_at, self._retry_at)
         return first
@@ -93,21 +101,13 @@ class DueItems:
         if self._waits_for_memory and self._tokens.budgets.memory_limits.max_growth is None:
             self._waits_for_memory = False
             state.due.rebuild()
-        if self._has_kept_messages and not self._tokens.cells.lacks_subscriptions:
-            self._has_kept_messages = False
-            state.due.rebuild()
+        self._turns.raise_format()
+        self._turns.retry()
         while self._refused_starts:
             if (timer := state.waits.get(self._refused_starts.pop())) is not None:
                 state.due.schedule(timer, timer.due)
         has_room = self._tokens.budgets.memory_limits.max_growth is None
-        # Items that must wait emit no events, so `may_go_on` alone would not bound this loop.
-        for _ in range(10 * MAX_DUE_EVENTS):
-            if not may_go_on():
-                break
-            item = state.due.take(state.now, loads_timers=has_room)
-            if item is None:
-                break
-            self._run(*item)
+        self._process_queues(may_go_on, has_room=has_room)
         delete_due(self._tokens)
         if state.backlogs and has_room:
             for key in self._messages.backlogs.list_ready():
@@ -121,11 +121,41 @@ class DueItems:
             if not may_go_on() or (state.signals and state.signals[0].after):
                 break
         if not self._waits_for_memory:
-            self._tokens.chains.forget_before(state.due.first)
+            first = state.due.first
+            if state.holds:
+                # A loop without a real wait must keep its count while its timer waits for another partition's answer.
+                first = min(first or state.now, state.now - PATIENCE_MS)
+            self._tokens.chains.forget_before(first)
 
-    def _run(self, due: int, key: int) -> None:
+    def _process_queues(self, may_go_on: Callable[[], bool], *, has_room: bool) -> None:
+        """Take holds and due times in turns, so that a job's timeout never waits for many holds."""
+        state = self._state
+        ready = self._turns.ready
+        processed_until = 0
+        # Items that must wait emit no events, so `may_go_on` alone would not bound this loop.
+        for _ in range(10 * MAX_DUE_EVENTS):
+            if not may_go_on():
+                break
+            if ready:
+                key, _ = ready.popitem(last=False)
+                if key in state.holds:
+                    self._run(0, key, is_hold=True)
+            if item := state.due.take(state.now, loads_timers=has_room):
+                # The expiry of a kept message says nothing about the timers.
+                processed_until = 0 if item[1] in state.messages else item[0]
+                self._run(*item)
+            else:
+                processed_until = state.now
+                if not ready:
+                    break
+        if processed_until:
+            self._retention.work(processed_until)
+
+    def _run(self, due: int, key: int, *, is_hold: bool = False) -> None:
         try:
-            if key == _SIGNAL_KEY:
+            if is_hold:
+                self._continue_hold(key)
+            elif key == _SIGNAL_KEY:
                 self._catcher.continue_signal()
             elif key in self._state.backlogs:
                 self._messages.continue_backlog(key)
@@ -135,20 +165,35 @@ class DueItems:
         except Exception as error:
             raise DueItemFailed(key) from error
 
+    def _continue_hold(self, key: int) -> None:
+        if not self._state.holds[key].due:
+            self._arrivals.deliver_next(key)
+        elif (timer := self._state.find_wait(key)) is not None and 0 < timer.due <= self._state.now:
+            self._process_wait(timer)
+        else:
+            self._turns.dismiss(key)
+
     def _process_item(self, key: int, due: int) -> None:
         if key in self._state.messages:
-            self._expire(self._state.messages[key])
+            self._messages.expire(self._state.messages[key])
             return
         wait = self._state.waits.get(key)
-        if wait is None or wait.due != due:
-            return
+        if wait is not None and wait.due == due and key not in self._state.holds:
+            self._process_wait(wait)
+
+    def _process_wait(self, wait: Wait) -> None:
+        key = wait.key
         if not isinstance(wait, Job):
             if self._state.is_held(wait.owner) or self._is_refused_start(wait):
+                self._turns.dismiss(key)
                 return
             if self._tokens.budgets.memory_limits.max_growth is not None:
                 self._waits_for_memory = True
+                self._turns.dismiss(key)
                 return
-            self._tokens.chains.resume(wait.owner, due)
+            if isinstance(wait, Timer) and not self._turns.admit_timer(wait):
+                return
+            self._tokens.chains.resume(wait.owner, wait.due)
         match wait:
             case Job():
                 self._tokens.emit(JobReleased(key))
@@ -166,14 +211,6 @@ class DueItems:
                     self._conditions.block(wait, IncidentReason.LIMIT, excess)
                 else:
                     self._tokens.changes.unchecked[key] = wait
-
-    def _expire(self, message: Message) -> None:
-        if self._messages.expire(message):
-            return
-        if self._tokens.cells.lacks_subscriptions:
-            self._has_kept_messages = True
-        else:
-            self._state.due.add(message.expires_at + UNNOTICED_OUTAGE_MS, message.key)
 
     def _is_refused_start(self, wait: Wait) -> bool:
         if wait.owner.key in self._state.processes:
@@ -199,6 +236,7 @@ class DueItems:
         # Another partition's instance gets no incident, as for a request that is skipped.
         self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)
+        self._arrivals.set_aside(key)
         match wait:
             case Timer():
                 self._tokens.emit(TimerRepeated(key, 0, wait.repetitions))
@@ -209,5 +247,5 @@ class DueItems:
             case ConditionSubscription():
                 self._tokens.emit(ConditionScheduled(key, 0))
                 self._conditions.block(wait, IncidentReason.INTERNAL, UNEXPECTED_FAILURE)
-            case MessageSubscription():
+            case MessageSubscription() | SignalSubscription():
                 self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, UNEXPECTED_FAILURE, Step.CONTINUE, key)

@@ -38,6 +38,7 @@ from flowplane_engine.core.tasks.task_listeners import plan_creation
 from flowplane_engine.core.tasks.user_tasks import evaluate_attributes, prepare_headers
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.waits.backlogs import Portion
+from flowplane_engine.core.waits.held_arrivals import CHECKS_AT_ONCE, HeldArrivals
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, decode_json, encode_json
@@ -80,6 +81,8 @@ class Execution:
         self._state = tokens.state
         self._catcher = catcher
         self._messages = messages
+        self._turns = catcher.turns
+        self._arrivals = HeldArrivals(tokens, catcher, messages)
         self._conditions = conditions
         self._ad_hoc = ad_hoc
         self._loops = Loops(tokens)
@@ -117,6 +120,8 @@ class Execution:
         stopped = tokens.budgets.just_stopped
         watched_bytes = budgets.begin_run(is_due=is_due)
         portion = None
+        checks = 0
+        first_event = len(tokens.events)
         while True:
             while steps or unchecked or tokens.ending:
                 if tokens.ending:
@@ -140,7 +145,18 @@ class Execution:
                 self._do(instance, step)
                 if tokens.contexts:
                     self._effort = tokens.count_effort()
+            if tokens.ended_waits:
+                self._arrivals.follow_ended_waits()
+                continue
             if not tokens.new_subscriptions and not tokens.released_keys:
+                if tokens.moments:
+                    tokens.moments.end(tokens.events[first_event:])
+                if self._state.holds:
+                    if self._turns.woken and checks < CHECKS_AT_ONCE and done < MAX_STEPS // 2:
+                        checks += 1
+                        self._arrivals.continue_woken()
+                        continue
+                    self._turns.end_command()
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 if tokens.chains.current is not None:
                     # Costly steps count as much as the cheap ones that would have taken their place.
@@ -229,7 +245,7 @@ class Execution:
         action = self._planners[element.behavior](instance, element, context)
         waits: Sequence[PlannedWait] = ()
         if element.catches:
-            waits = self._catcher.plan_waits(element.catches, context)
+            waits = self._catcher.plan_waits(element.catches, context, instance)
         # Evaluation is complete. State changes start here.
         if variables != NO_VARIABLES:
             self._tokens.write(instance.key, variables)
@@ -245,7 +261,7 @@ class Execution:
         step = JuelStep(self._tokens, instance)
         if not settings.starts_late and not is_entered_from_within(instance):
             step.start(settings)
-        waits = self._catcher.plan_waits(element.catches, step.context)
+        waits = self._catcher.plan_waits(element.catches, step.context, instance)
         action: Action | None
         if element.call is not None:
             action = camunda7.plan_call(self._tokens, step, settings, self._calls.choose(instance, step.context))

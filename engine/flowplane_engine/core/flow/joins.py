@@ -29,7 +29,10 @@ def take_flow(tokens: Tokens, parent: ElementInstance, flow: SequenceFlow) -> No
     tokens.emit(TokenArrived(join.key, flow.index))
     if len(join.arrived_flows) == target.incoming:
         tokens.steps.append((join, Step.FINISH))
-    elif target.upstream:
+        return
+    if tokens.state.outboxes:
+        tokens.moments.end_branch(join)
+    if target.upstream:
         tokens.steps.append((join, Step.CONTINUE))
 
 

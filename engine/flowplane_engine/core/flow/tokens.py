@@ -12,6 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
+from flowplane_engine.core.flow.moments import Moments
 from flowplane_engine.core.flow.variable_changes import VariableChanges
 from flowplane_engine.core.limits.budgets import Budgets
 from flowplane_engine.core.limits.cell_facts import CellFacts
@@ -100,9 +101,12 @@ class Tokens:
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
         self.steps: deque[tuple[ElementInstance, Step]] = deque()
-        # Subscriptions that may match a message which is kept here, and correlation keys that are free again.
+        # Subscriptions that may match a message which is kept here, and correlation keys that are free since a time.
         self.new_subscriptions: deque[MessageSubscription] = deque()
-        self.released_keys: deque[tuple[str, str]] = deque()
+        self.released_keys: deque[tuple[str, str, int]] = deque()
+        # While anything is held, the keys of the waits that have ended or fired.
+        self.ended_waits: deque[int] = deque()
+        self.moments = Moments(state, self.emit)
         # The instances that a runtime instruction terminates before the next step.
         self.ending: list[ElementInstance] = []
         # The commands on user tasks that wait for listeners, by the keys of their element instances.
@@ -142,8 +146,10 @@ class Tokens:
         self._unsubscribe(wait)
 
     def _unsubscribe(self, wait: Wait) -> None:
+        if self.state.holds:
+            self.ended_waits.append(wait.key)
         if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
-            self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key, self.state.received[home]))
+            self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
 
     def write(
         self, scope_key: int, variables: bytes, source: int = FROM_INPUT, types: dict[str, str] | None = None
@@ -210,7 +216,7 @@ class Tokens:
 
     def can_use_format(self, needed: int) -> bool:
         """Return whether the data has a format already, or all nodes read it."""
-        return max(self.state.format, self.host.find_common_format()) >= needed
+        return self.state.format >= needed or self.host.find_common_format() >= needed
 
     # Instances ------------------------------------------------------------------------------------------------------
 
@@ -280,9 +286,13 @@ class Tokens:
     def leave(self, instance: ElementInstance, how: Exit, *, ends_scope: bool = False) -> None:
         """End an instance that has no children. `ends_scope` means that its siblings end too."""
         parent = instance.parent
-        if self.state.outboxes:
+        if self.state.outboxes or self.state.holds:
             for wait in instance.waits:
                 self._unsubscribe(wait)
+            if instance.rare_fields:
+                self.moments.join_branches(instance)
+            if not instance.element.outgoing and parent is not None and parent.child_count > 1 and not ends_scope:
+                self.moments.end_branch(parent)
         self.emit(ElementLeft(instance.key, how))
         root = instance.top
         if root is not None and root.rare_fields and instance.element.id in root.ends_after:
@@ -293,7 +303,8 @@ class Tokens:
                 is_completed = how is not Exit.TERMINATED
                 self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed, instance.types))
             if instance.correlation_key:
-                self.released_keys.append((instance.element.process.id, instance.correlation_key))
+                time = self.moments.find_time(instance)
+                self.released_keys.append((instance.element.process.id, instance.correlation_key, time))
         elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
             # The instance's token may have been the last one that an inclusive gateway waited for.
             self.check_inclusive_joins(parent)

@@ -165,11 +165,11 @@ def _carry_over(wait: Subscription, element: Element, now: int) -> PlannedWait:
             schedule = wait.due or now, wait.interval, wait.repetitions
             return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
         case MessageSubscription():
-            message = wait.name, wait.correlation_key
+            message = wait.name, wait.correlation_key, wait.opened_at
             return lambda key, owner_key: MessageSubscribed(key, owner_key, index, *message)
         case SignalSubscription():
-            name = wait.name
-            return lambda key, owner_key: SignalSubscribed(key, owner_key, index, name)
+            signal = wait.name, wait.opened_at, wait.listens_since
+            return lambda key, owner_key: SignalSubscribed(key, owner_key, index, *signal)
         case ConditionSubscription():
             return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
 

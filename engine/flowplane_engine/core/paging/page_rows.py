@@ -93,6 +93,10 @@ class Page(msgspec.Struct, array_like=True, gc=False):
             for wait in self.waits:
                 if isinstance(wait, rows.TimedRow) and wait.due:
                     wait.due = max(wait.due - milliseconds, 1)
+                if isinstance(wait, rows.MessageSubscriptionRow | rows.SignalSubscriptionRow):
+                    wait.opened_at = max(wait.opened_at - milliseconds, 0)
+                if isinstance(wait, rows.SignalSubscriptionRow):
+                    wait.listens_since = max(wait.listens_since - milliseconds, 0)
             for message in self.messages:
                 message.expires_at -= milliseconds
         self.shift = shift
@@ -196,7 +200,7 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
         group = (root_id, ids[wait.owner_key])
         entries.append((KEYS, 0, key))
         tallies.append((("waits",), (type(wait).__name__.removesuffix("Row"),), 1))
-        if isinstance(wait, rows.TimedRow) and wait.due:
+        if isinstance(wait, rows.TimedRow) and wait.due and not (type(wait) is rows.TimerRow and wait.is_held):
             held_by: tuple[str, ...] = group
             if type(wait) is rows.JobRow:
                 held_by = ()

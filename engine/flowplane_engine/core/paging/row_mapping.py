@@ -51,6 +51,7 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.ends_after = instance.ends_after
     row.listening = instance.listening
     row.types = instance.types or None
+    row.branch_ended_at = instance.branch_ended_at
     if (loop := instance.loop) is not None:
         row.items = loop.items
         row.results = loop.results
@@ -84,11 +85,17 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
                 wait.failure,
             )
         case Timer():
-            return rows.TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
+            return rows.TimerRow(
+                key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions, wait.is_held
+            )
         case MessageSubscription():
-            return rows.MessageSubscriptionRow(key, owner_key, wait.element.index, wait.name, wait.correlation_key)
+            return rows.MessageSubscriptionRow(
+                key, owner_key, wait.element.index, wait.name, wait.correlation_key, wait.opened_at
+            )
         case SignalSubscription():
-            return rows.SignalSubscriptionRow(key, owner_key, wait.element.index, wait.name)
+            return rows.SignalSubscriptionRow(
+                key, owner_key, wait.element.index, wait.name, wait.opened_at, wait.listens_since
+            )
         case Incident():
             return rows.IncidentRow(key, owner_key, wait.reason, wait.message, wait.step, wait.wait_key)
         case PostponedStep():
@@ -108,6 +115,7 @@ def make_message_row(message: Message) -> rows.MessageRow:
         message.message_id,
         message.received_by,
         message.traceparent,
+        message.ttl_ms,
     )
 
 
@@ -147,6 +155,8 @@ def build_instances(
             instance.listening = row.listening
         if row.types:
             instance.types = row.types
+        if row.branch_ended_at:
+            instance.branch_ended_at = row.branch_ended_at
         instance.root.tree_size += instance.size
         if row.kept_in and parent is not None:
             kept[row.key] = instance
@@ -176,12 +186,18 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
             element = element_of(owner, row.element)
             timer = Timer(row.key, owner, element, row.interval, row.repetitions)
             timer.due = row.due
+            timer.is_held = row.is_held
             return timer
         case rows.MessageSubscriptionRow():
             element = element_of(owner, row.element)
-            return MessageSubscription(row.key, owner, element, row.name, row.correlation_key)
+            subscription = MessageSubscription(row.key, owner, element, row.name, row.correlation_key)
+            subscription.opened_at = row.opened_at
+            return subscription
         case rows.SignalSubscriptionRow():
-            return SignalSubscription(row.key, owner, element_of(owner, row.element), row.name)
+            receiver = SignalSubscription(row.key, owner, element_of(owner, row.element), row.name)
+            receiver.opened_at = row.opened_at
+            receiver.listens_since = row.listens_since
+            return receiver
         case rows.IncidentRow():
             return Incident(row.key, owner, row.reason, row.message, row.step, row.wait_key)
         case rows.PostponedStepRow():
@@ -199,4 +215,5 @@ def build_message(row: rows.MessageRow) -> Message:
     message = Message(row.key, row.name, row.correlation_key, row.variables, row.expires_at, row.message_id)
     message.received_by = row.received_by
     message.traceparent = row.traceparent
+    message.ttl_ms = row.ttl_ms
     return message

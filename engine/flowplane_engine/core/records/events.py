@@ -17,6 +17,7 @@ from flowplane_engine.core.records.causes import MessageReceipt, ThrownError
 from flowplane_engine.core.records.decision_records import EvaluationRecord
 from flowplane_engine.core.records.event_base import Event as Event
 from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.records.order_events import *  # noqa: F403
 from flowplane_engine.core.records.partition_events import *  # noqa: F403 - all events are imported from here
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 
@@ -243,22 +244,25 @@ class TimerRepeated(Event, tag=17):
 
 
 class MessageSubscribed(Event, tag=18):
-    """The owner waits for a message on behalf of `element`."""
+    """The owner waits for a message on behalf of `element`, since `opened_at` (`core.flow.moments`)."""
 
     key: int
     owner_key: int
     element: int
     name: str
     correlation_key: str
+    opened_at: int = 0
 
 
 class SignalSubscribed(Event, tag=19):
-    """The owner waits for a signal on behalf of `element`."""
+    """The owner waits for a signal on behalf of `element`. For the times, see `SignalSubscription`."""
 
     key: int
     owner_key: int
     element: int
     name: str
+    opened_at: int = 0
+    listens_since: int = 0
 
 
 class IncidentRaised(Event, tag=20):
@@ -302,6 +306,7 @@ class MessagePublished(Event, tag=23):
     expires_at: int
     message_id: str = ""
     traceparent: str = ""
+    ttl_ms: int | None = None
 
 
 class MessageCorrelated(Event, tag=24):

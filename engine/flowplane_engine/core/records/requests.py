@@ -34,9 +34,9 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
 
     Attributes:
         is_once: the first message ends the wait.
-        opened_at: when the wait began; 0 in a cluster of one cell.
+        opened_at: when the wait began (`core.flow.moments`); 0 if that is not known.
         instances: the waiting instance and its top-level one, for an erasure; empty in a cluster of one cell.
-        competing_names: the other messages with this correlation key to which the instance subscribes next.
+        cause: the key of the message that has led to the wait; 0 for a timer or signal; None for a client's command.
     """
 
     key: int
@@ -46,24 +46,24 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
     is_once: bool
     opened_at: int = 0
     instances: tuple[int, ...] = ()
-    competing_names: tuple[str, ...] = ()
+    cause: int | None = None
 
 
-class Unsubscribe(_Request, tag=3, omit_defaults=True):
-    """The instance no longer waits.
-
-    Attributes:
-        received: the number of the receiver's last request that the sender has got; 0 before release 1.9.0.
-    """
+class Unsubscribe(_Request, tag=3):
+    """The instance no longer waits."""
 
     key: int
     name: str
     correlation_key: str
-    received: int = 0
 
 
 class DeliverMessage(_Request, tag=4):
-    """A message for a subscription. The request has the whole message, which may expire before it is returned."""
+    """A message for a subscription. The request has the whole message, which may expire before it is returned.
+
+    Attributes:
+        sent_at: when the subscription would have got it without any delay; 0 before release 1.9.0.
+        served_key: see `core.waits.progress.Peer`.
+    """
 
     subscription_key: int
     process_id: str
@@ -72,6 +72,9 @@ class DeliverMessage(_Request, tag=4):
     correlation_key: str
     variables: bytes
     traceparent: str = ""
+    sent_at: int = 0
+    expires_at: int = 0
+    served_key: int = 0
 
 
 class ReturnMessage(_Request, tag=5):
@@ -83,7 +86,10 @@ class ReturnMessage(_Request, tag=5):
 class DeliverSignal(_Request, tag=6):
     """A signal was broadcast on the sender.
 
-    If a model has thrown the signal, the other fields continue its count of steps (`core.limits.chains`).
+    Attributes:
+        chain, steps, causes: if a model has thrown the signal, its count of steps (`core.limits.chains`).
+        sent_at: when it was broadcast; 0 before release 1.9.0.
+        number, is_late: each partition sets these when the signal arrives there.
     """
 
     name: str
@@ -91,6 +97,9 @@ class DeliverSignal(_Request, tag=6):
     chain: int = 0
     steps: int = 0
     causes: tuple[str, ...] = ()
+    sent_at: int = 0
+    number: int = 0
+    is_late: bool = False
 
 
 class AddDecisions(_Request, tag=7):
@@ -204,6 +213,30 @@ class Renumber(_Request, tag=16):
     """Marks where a salvage has cut an outbox for another cell. It is never sent (`core.commands.recovery`)."""
 
 
+class AskProgress(_Request, tag=17):
+    """Asks for a `TellProgress`. It follows the sender's subscriptions up to `last_key` (`core.waits.progress`)."""
+
+    asked_at: int
+    last_key: int
+
+
+class TellProgress(_Request, tag=18):
+    """Follows all that the sender had for the receiver when the question came, except for these backlogs."""
+
+    question: AskProgress
+    backlogs: list[int]
+
+
+class AskOldest(_Request, tag=19):
+    """Asks for a `TellOldest` (`core.waits.retention`)."""
+
+
+class TellOldest(_Request, tag=20):
+    """Since its last answer, the sender has had no timer, message, signal or subscription from before this time."""
+
+    time: int
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -221,4 +254,8 @@ PartitionRequest: TypeAlias = (
     | ReportShare
     | SetClusterVariables
     | Renumber
+    | AskProgress
+    | TellProgress
+    | AskOldest
+    | TellOldest
 )

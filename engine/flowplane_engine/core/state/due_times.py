@@ -5,6 +5,8 @@ from __future__ import annotations
 import heapq
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -75,6 +77,10 @@ class DueTimes:
         for wait in self._waits.values():
             if wait.due:
                 wait.due = max(wait.due - milliseconds, 1)
+            if isinstance(wait, MessageSubscription | SignalSubscription):
+                wait.opened_at = max(wait.opened_at - milliseconds, 0)
+            if isinstance(wait, SignalSubscription):
+                wait.listens_since = max(wait.listens_since - milliseconds, 0)
         for message in self._messages.values():
             message.expires_at -= milliseconds
         self.rebuild()

@@ -70,6 +70,8 @@ def list_memory(state: State) -> rows.Tables:
         backlogs=list(state.backlogs.values()),
         job_shares=state.job_shares,
         cluster_variables=state.cluster_variables.rows,
+        holds=state.holds,
+        kept_signals=state.kept_signals,
     )
 
 
@@ -97,6 +99,8 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
     for remote in rows.unpack(tables.remote_subscriptions, rows.REMOTE_SUBSCRIPTIONS):
         state.apply_all([RemoteSubscribed(remote)])
         make_room(_ROW_BYTES)
+    # Loading the controls and incidents has paused nothing.
+    state.pauses_changed_at = 0
     return state
 
 
@@ -110,6 +114,8 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.freeze = tables.freeze
     state.cluster_variables = ClusterVariables(tables.cluster_variables)
     state.restore_shares(tables.job_shares)
+    state.holds = tables.holds
+    state.kept_signals = tables.kept_signals
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:

@@ -102,6 +102,8 @@ def _list_wait_events(row: rows.WaitRow) -> Iterator[e.Event]:
         case rows.TimerRow():
             yield e.TimerStarted(row.key, row.owner_key, row.element, row.due, row.interval, row.repetitions)
             yield e.TimerRepeated(row.key, row.due, row.repetitions)
+            if row.is_held:
+                yield e.TimerHeld(row.key, row.due)
         case rows.MessageSubscriptionRow():
             yield e.MessageSubscribed(row.key, row.owner_key, row.element, row.name, row.correlation_key)
         case rows.SignalSubscriptionRow():

@@ -34,9 +34,11 @@ from flowplane_engine.core.records.requests import (
 from flowplane_engine.core.state.attachment_table import AttachmentTable
 from flowplane_engine.core.state.due_times import DueTimes
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
+from flowplane_engine.core.state.order_appliers import OrderAppliers, shift_order
 from flowplane_engine.core.state.start_key_table import StartKeyTable
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
+from flowplane_engine.core.tables.holds import Hold, KeptSignals
 from flowplane_engine.core.tables.instances import (
     ELEMENT_BYTES,
     ConditionSubscription,
@@ -137,6 +139,11 @@ class State:
         self.signals: deque[e.SignalPostponed] = deque()
         # The backlogs by the keys of their subscriptions. The first backlog has waited for the longest time.
         self.backlogs: dict[int, e.BacklogPostponed] = {}
+        # What waits for its turn, by the key of its timer or subscription. That may be paged out.
+        self.holds: dict[int, Hold] = {}
+        self.kept_signals = KeptSignals()
+        # When a process was last paused or resumed, or a tree stopped or continued. No snapshot has this.
+        self.pauses_changed_at = 0
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -192,7 +199,11 @@ class State:
 
         Beyond the first `count` messages or 8 MB, those on disk may be missing.
         """
-        self.pages.load_messages(process_id, topic, after, count, at)
+        if self.pages.totals.pages:
+            # A search from an earlier time shares no cursor. It is needless once the expired messages are in memory.
+            first = self.pages.find_due(with_timers=False)
+            has_expired = at < self.now and first is not None and first[0] <= self.now
+            self.pages.load_messages(process_id, topic, after, count, at if has_expired else 0)
         messages = self.messages.list_new_for(process_id, topic)
         return (message for message in messages if message.key > after and message.expires_at > (at or self.now))
 
@@ -252,6 +263,7 @@ class State:
             e.JobCancelled: self._end_wait,
             **self.attachments.appliers,
             **self.start_keys.appliers,
+            **OrderAppliers(self).appliers,
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
@@ -371,6 +383,8 @@ class State:
 
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         self.due.bring_forward(event.milliseconds)
+        shift_order(self, event.milliseconds)
+        self.pauses_changed_at -= event.milliseconds
         self.job_shares.set_clock_back(event.milliseconds)
         self.start_keys.set_clock_back(event.milliseconds)
 
@@ -503,6 +517,9 @@ class State:
             wait.owner.waits = ()
         else:
             wait.owner.waits = tuple(other for other in waits if other is not wait)
+            if type(wait) is Incident and isinstance(blocked := self.waits.get(wait.wait_key), MessageSubscription):
+                # The subscription begins anew, and must not continue from the time before its incident.
+                blocked.opened_at = 0
         self._remove_from_index(wait)
 
     def _remove_from_index(self, wait: Wait) -> None:
@@ -650,12 +667,15 @@ class State:
         owner = self.instances[event.owner_key]
         element = element_of(owner, event.element)
         subscription = MessageSubscription(event.key, owner, element, event.name, event.correlation_key)
+        subscription.opened_at = event.opened_at
         self.add_wait(subscription)
         self.message_subscriptions.add(subscription)
 
     def _subscribe_to_signal(self, event: e.SignalSubscribed) -> None:
         owner = self.instances[event.owner_key]
         subscription = SignalSubscription(event.key, owner, element_of(owner, event.element), event.name)
+        subscription.opened_at = event.opened_at
+        subscription.listens_since = event.listens_since
         self.add_wait(subscription)
         self.signal_subscriptions.setdefault(event.name, {})[event.key] = subscription
 
@@ -811,6 +831,7 @@ class State:
         )
 
     def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
+        self.pauses_changed_at = self.now
         for instance in instances:
             is_held = self.is_held(instance)
             for wait in instance.waits:
@@ -830,6 +851,7 @@ class State:
             event.key, event.name, event.correlation_key, event.variables, event.expires_at, event.message_id
         )
         message.traceparent = event.traceparent
+        message.ttl_ms = event.ttl_ms
         self.messages.add(message)
         self.due.add(event.expires_at, event.key)
 

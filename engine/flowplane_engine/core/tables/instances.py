@@ -44,6 +44,7 @@ class ElementInstance:
         first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.
         kept: activities that completed in here and can be compensated.
         is_compensating: a completed activity that is active again, to be undone.
+        branch_ended_at: of a join or scope, when the last of its tokens so far has ended (`core.flow.moments`).
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.flow.tracing`.
         business_id, tags: what the client has named a top-level instance.
@@ -75,6 +76,7 @@ class ElementInstance:
     loop = RareField[LoopProgress | None](None)
     listening = RareField[Listening | None](None)
     kept = RareField(NO_INSTANCES)
+    branch_ended_at = RareField(0)
     correlation_key = RareField("")
     traceparent = RareField("")
     business_id = RareField("")
@@ -357,27 +359,32 @@ class Job(_Wait):
 
 
 class Timer(_Wait):
-    """A timer of `element`, which repeats after `interval`: `repetitions` times more, or forever when negative."""
+    """A timer of `element`, which repeats after `interval`: `repetitions` times more, or forever when negative.
 
-    __slots__ = ("element", "interval", "repetitions")
+    A timer that `is_held` is due, but waits for its turn (`core.waits.turns`).
+    """
+
+    __slots__ = ("element", "interval", "is_held", "repetitions")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, interval: str, repetitions: int) -> None:
         super().__init__(key, owner)
         self.element = element
         self.interval = interval
         self.repetitions = repetitions
+        self.is_held = False
 
 
 class MessageSubscription(_Wait):
-    """Waits for a message on behalf of `element`."""
+    """Waits for a message on behalf of `element`, since `opened_at`. That is 0 if it is not known."""
 
-    __slots__ = ("correlation_key", "element", "name")
+    __slots__ = ("correlation_key", "element", "name", "opened_at")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str, correlation_key: str) -> None:
         super().__init__(key, owner)
         self.element = element
         self.name = _copy(name)
         self.correlation_key = _copy(correlation_key)
+        self.opened_at = 0
 
     @property
     def size(self) -> int:
@@ -396,14 +403,20 @@ class MessageSubscription(_Wait):
 
 
 class SignalSubscription(_Wait):
-    """Waits for a signal on behalf of `element`."""
+    """Waits for a signal on behalf of `element`, since `opened_at`. That is 0 if it is not known.
 
-    __slots__ = ("element", "name")
+    `listens_since` is earlier if the wait directly follows others for the same signal. It gets a late signal from that
+    span, which a later one has overtaken.
+    """
+
+    __slots__ = ("element", "listens_since", "name", "opened_at")
 
     def __init__(self, key: int, owner: ElementInstance, element: Element, name: str) -> None:
         super().__init__(key, owner)
         self.element = element
         self.name = _copy(name)
+        self.opened_at = 0
+        self.listens_since = 0
 
     @property
     def size(self) -> int:

@@ -10,6 +10,7 @@ from flowplane_engine.core.tables.topics import FEW_ENTRIES, Topic, discard
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from flowplane_engine.core.records.requests import DeliverMessage
     from flowplane_engine.core.tables.snapshot_rows import MessageRow
 
 # The memory that a message and its index entries take, besides its texts.
@@ -27,6 +28,7 @@ class Message:
         "name",
         "received_by",
         "traceparent",
+        "ttl_ms",
         "variables",
     )
 
@@ -41,11 +43,28 @@ class Message:
         self.message_id = message_id
         self.received_by: tuple[str, ...] = ()
         self.traceparent = ""
+        self.ttl_ms: int | None = None
+
+    @property
+    def published_at(self) -> int:
+        """When it was published, or 0 if a release before 1.9.0 has stored it."""
+        if self.ttl_ms is None:
+            return 0
+        return self.expires_at - self.ttl_ms
 
     @property
     def size(self) -> int:
         """Roughly the bytes of memory that it takes."""
         return measure_message(self)
+
+
+def rebuild_message(delivery: DeliverMessage) -> Message:
+    """Return the message of a delivery that has come back after the message was dropped."""
+    expires_at = delivery.expires_at
+    message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, expires_at, "")
+    message.traceparent = delivery.traceparent
+    message.ttl_ms = expires_at - delivery.sent_at
+    return message
 
 
 def measure_message(message: Message | MessageRow) -> int:

@@ -39,8 +39,8 @@ class ProcessVersions(Mapping[int, Process]):
         self._packed: dict[int, ProcessRow] = {}
         self._compiled: WeakValueDictionary[int, Process] = WeakValueDictionary()
         self._compiled_bytes = 0
-        # The ids of the processes that can wait for a message of each name, and the versions that this lacks.
-        self._catchers: dict[str | None, set[str]] = {}
+        # The ids of the processes that can wait for each message and signal, and the versions that this lacks.
+        self._catchers: dict[tuple[EventType, str | None], set[str]] = {}
         self._unindexed: set[int] = set()
 
     def __contains__(self, key: object) -> bool:
@@ -88,9 +88,18 @@ class ProcessVersions(Mapping[int, Process]):
         catchers = set(self._find_catchers(message_name))
         return bool(self._unindexed) or len(catchers) > 1
 
-    def _find_catchers(self, message_name: str) -> Iterator[str]:
+    def may_wait_for_signal(self, name: str) -> bool:
+        """Return whether an instance may subscribe to a signal. In doubt, it may."""
+        return any(self._find_catchers(name, EventType.SIGNAL)) or bool(self._unindexed)
+
+    def list_waiting_for(self, message_name: str) -> set[str]:
+        """Return the ids of the processes whose instances may subscribe to a message. In doubt, all may."""
+        catchers = set(self._find_catchers(message_name))
+        return catchers.union(map(self.read_id, self._unindexed))
+
+    def _find_catchers(self, name: str, kind: EventType = EventType.MESSAGE) -> Iterator[str]:
         self._index_some()
-        return chain(self._catchers.get(message_name, ()), self._catchers.get(_ANY_NAME, ()))
+        return chain(self._catchers.get((kind, name), ()), self._catchers.get((kind, _ANY_NAME), ()))
 
     def _index_some(self) -> None:
         """Compiling thousands of versions at once would stall the node."""
@@ -98,7 +107,7 @@ class ProcessVersions(Mapping[int, Process]):
         while self._unindexed and size < _INDEXED_BYTES_AT_ONCE:
             process = self[self._unindexed.pop()]
             size += len(process.xml)
-            for name in _list_awaited_messages(process):
+            for name in _list_awaited(process):
                 self._catchers.setdefault(name, set()).add(process.id)
 
     def read_id(self, key: int) -> str:
@@ -144,9 +153,9 @@ class ProcessVersions(Mapping[int, Process]):
         return process
 
 
-def _list_awaited_messages(process: Process) -> Iterator[str | None]:
+def _list_awaited(process: Process) -> Iterator[tuple[EventType, str | None]]:
     for element in (process.root, *filter(None, process.elements)):
         for catcher in element.catches:
             event = catcher.event
-            if event is not None and event.type is EventType.MESSAGE:
-                yield event.name.text if event.name.is_constant else _ANY_NAME
+            if event is not None and event.type in (EventType.MESSAGE, EventType.SIGNAL):
+                yield event.type, event.name.text if event.name.is_constant else _ANY_NAME

@@ -19,6 +19,7 @@ from flowplane_engine.core.records.events import BacklogPostponed, IncidentReaso
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import AddResource, ClusterVariable, Controls, PartitionRequest, Subscribe
+from flowplane_engine.core.tables.holds import Hold, KeptSignals
 from flowplane_engine.core.tables.job_shares import JobShares
 from flowplane_engine.core.tables.start_keys import StartKeysRow
 from flowplane_engine.languages.bpmn.graph import ResourceKind
@@ -79,6 +80,7 @@ class InstanceRow(_Row):
     listening: Listening | None = None
     terminated_count: int = 0
     types: dict[str, str] | None = None
+    branch_ended_at: int = 0
 
 
 class JobRow(_Row, tag_field="kind", tag=1):
@@ -108,6 +110,7 @@ class TimerRow(_Row, tag_field="kind", tag=2):
     due: int
     interval: str = ""
     repetitions: int = 0
+    is_held: bool = False
 
 
 class MessageSubscriptionRow(_Row, tag_field="kind", tag=3):
@@ -118,6 +121,7 @@ class MessageSubscriptionRow(_Row, tag_field="kind", tag=3):
     element: int
     name: str
     correlation_key: str
+    opened_at: int = 0
 
 
 class SignalSubscriptionRow(_Row, tag_field="kind", tag=4):
@@ -127,6 +131,8 @@ class SignalSubscriptionRow(_Row, tag_field="kind", tag=4):
     owner_key: int
     element: int
     name: str
+    opened_at: int = 0
+    listens_since: int = 0
 
 
 class IncidentRow(_Row, tag_field="kind", tag=5):
@@ -174,6 +180,7 @@ class MessageRow(_Row):
     message_id: str
     received_by: tuple[str, ...]
     traceparent: str = ""
+    ttl_ms: int | None = None
 
 
 class PartitionRow(_Row):
@@ -214,6 +221,8 @@ class Tables(_Row):
     backlogs: list[BacklogPostponed] = []
     job_shares: JobShares = msgspec.field(default_factory=JobShares)
     cluster_variables: list[ClusterVariable] = []
+    holds: dict[int, Hold] = {}
+    kept_signals: KeptSignals = msgspec.field(default_factory=KeptSignals)
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -14,7 +14,7 @@ from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
-from flowplane_engine.core.waits.delayed import find_delayed_start
+from flowplane_engine.core.waits.delayed import list_available
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.message_buffer import Message
 
 MESSAGES_AT_ONCE = 1000
-# A backlog that is being delivered is assumed to end within this time, so a message that lives as long can wait in it.
+# A backlog that is being delivered is assumed to end within this time.
 _MIN_QUEUED_MS: Final = 60_000
 
 
@@ -81,10 +81,8 @@ class Backlogs:
         self, messages: list[Message], subscription: MessageSubscription | Subscribe, portion: Portion, after: int
     ) -> bool:
         """Add the buffered messages that fit into the portion, and return whether all did."""
-        topic = (subscription.name, subscription.correlation_key)
         count = MESSAGES_AT_ONCE - portion.count + 1
-        at = find_delayed_start(self._tokens, subscription)
-        for message in self._state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at):
+        for message in list_available(self._tokens, subscription, after, count):
             if not portion.take(message):
                 return False
             messages.append(message)
@@ -97,7 +95,8 @@ class Backlogs:
 
     def list_ready(self) -> Iterator[int]:
         """Return the keys of the subscriptions that can take a portion now, the longest waiting first."""
-        return (key for key in list(self._state.backlogs) if self._has_arrived(key) and not self._is_held(key))
+        keys = [key for key in self._state.backlogs if key not in self._state.holds]
+        return (key for key in keys if self._has_arrived(key) and not self._is_held(key))
 
     def _has_arrived(self, key: int) -> bool:
         """Return whether a subscription's partition has the last portion. More would only pile up in the outbox."""
@@ -124,9 +123,22 @@ class Backlogs:
         backlog = state.backlogs.get(keys[0])
         if backlog is None or message.key <= backlog.after:
             return False
-        # A message that could expire before its turn overtakes the others.
-        is_moving = self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(backlog.key)
-        return is_moving and message.expires_at >= state.now + _MIN_QUEUED_MS
+        subscription = local.get(process_id, {}).get(backlog.key) or remote[process_id][backlog.key]
+        # A subscription of an earlier release has no time, and would not find the message after its expiry.
+        can_wait = 0 < subscription.opened_at <= message.expires_at or message.expires_at >= state.now + _MIN_QUEUED_MS
+        return can_wait and self._is_moving(backlog.key)
+
+    def _is_moving(self, key: int) -> bool:
+        return self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(key)
+
+    def owes(self, message: Message) -> bool:
+        """Return whether an expired message must stay, because a backlog has not reached it yet."""
+        is_short_lived = message.expires_at - message.published_at < _MIN_QUEUED_MS
+        for backlog in self._state.backlogs.values():
+            is_same_topic = backlog.name == message.name and backlog.correlation_key == message.correlation_key
+            if is_same_topic and message.key > backlog.after and (is_short_lived or self._is_moving(backlog.key)):
+                return True
+        return False
 
 
 def is_stopped(state: State, key: int) -> bool:

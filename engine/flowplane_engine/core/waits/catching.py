@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
 
 from flowplane_engine.core.flow.cancelling import hold_boundary_event, hold_event_subprocess
 from flowplane_engine.core.flow.command_limits import (
@@ -14,6 +17,7 @@ from flowplane_engine.core.flow.command_limits import (
     has_room,
 )
 from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
+from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
 from flowplane_engine.core.partitioning import ALL_OTHERS
@@ -43,7 +47,10 @@ from flowplane_engine.core.tables.instances import (
     Subscription,
     Timer,
 )
+from flowplane_engine.core.waits.delayed import list_missed_signals
+from flowplane_engine.core.waits.retention import Retention
 from flowplane_engine.core.waits.timers import check_interval, find_repetition, first_schedule, format_of_interval
+from flowplane_engine.core.waits.turns import Turns
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.feel import as_text
@@ -73,26 +80,40 @@ class EventCatcher:
     def __init__(self, tokens: Tokens) -> None:
         self._tokens = tokens
         self._state = tokens.state
+        self.turns = Turns(tokens)
+        self.retention = Retention(tokens)
 
     # Opening waits ----------------------------------------------------------------------------------------------------
 
-    def plan_waits(self, elements: Iterable[Element], context: Context) -> list[PlannedWait]:
+    def plan_waits(
+        self, elements: Iterable[Element], context: Context, owner: ElementInstance | None = None
+    ) -> list[PlannedWait]:
         """Evaluate the subscriptions and timers of elements, without changing state.
 
         Errors and escalations need no subscription: their catcher is looked up when they are thrown.
+        With an `owner`, the waits begin at its moment (`core.flow.moments`).
 
         Raises:
             EvaluationError, CannotContinue: an expression gives nothing to wait for.
         """
-        return [wait for element in elements if (wait := self._plan_wait(element, context)) is not None]
+        moments = self._tokens.moments
+        moment = None
+        timer_start = self._state.now
+        if moments and owner is not None:
+            moment = moments.get(owner.root.key)
+            timer_start = moments.find_timer_start(owner)
+        return [wait for element in elements if (wait := self._plan_wait(element, context, moment, timer_start))]
 
-    def _plan_wait(self, element: Element, context: Context) -> PlannedWait | None:
+    def _plan_wait(
+        self, element: Element, context: Context, moment: Moment | None, timer_start: int
+    ) -> PlannedWait | None:
+        opened_at = self._state.now if moment is None else moment.time
         event = element.event
         index = element.index
         assert event is not None
         match event.type:
             case EventType.TIMER:
-                schedule = first_schedule(element, context, self._state.now)
+                schedule = first_schedule(element, context, timer_start)
                 if schedule is None:
                     return None
                 check_interval(self._tokens, element, schedule.interval)
@@ -100,33 +121,46 @@ class EventCatcher:
             case EventType.MESSAGE:
                 name: str = event.name.evaluate(context, "string")
                 correlation_key = as_text(event.correlation_key.evaluate(context, "string", "number"))
-                return lambda key, owner_key: MessageSubscribed(key, owner_key, index, name, correlation_key)
+                return lambda key, owner_key: MessageSubscribed(key, owner_key, index, name, correlation_key, opened_at)
             case EventType.SIGNAL:
                 signal: str = event.name.evaluate(context, "string")
-                return lambda key, owner_key: SignalSubscribed(key, owner_key, index, signal)
+                since = opened_at
+                if moment is not None and (served := moment.served) and served.name == signal and served.is_once:
+                    since = served.listens_since
+                return lambda key, owner_key: SignalSubscribed(key, owner_key, index, signal, opened_at, since)
             case EventType.CONDITIONAL:
                 return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
         return None
 
     def open_waits(self, owner: ElementInstance, waits: Iterable[PlannedWait]) -> None:
         """Open the planned subscriptions and timers."""
+        moments = self._tokens.moments
         for wait in waits:
             key = self._state.next_key()
             self._tokens.emit(wait(key, owner.key))
             opened = self._state.waits[key]
+            if moments and isinstance(opened, Timer):
+                moments.note_timer(opened)
             if isinstance(opened, MessageSubscription):
                 self._tokens.new_subscriptions.append(opened)
                 self._tokens.written_bytes += len(opened.name) + len(opened.correlation_key)
             elif isinstance(opened, SignalSubscription):
                 self._tokens.written_bytes += len(opened.name)
+                self._hold_missed_signals(opened)
             elif isinstance(opened, ConditionSubscription):
                 self._tokens.changes.unchecked[key] = opened
             elif isinstance(opened, Timer) and self._state.format < format_of_interval(opened.interval):
                 # The cycle came from an expression, so the deployment could not know which data format it needs.
                 self._tokens.emit(FormatRaised(format_of_interval(opened.interval)))
-            elif opened.due <= self._state.now + PAUSE_MS:
+            elif opened.due <= moments.find_timer_start(owner) + PAUSE_MS:
                 # A timer without a real wait, such as for a date in the past, is no outside cause.
                 self._tokens.chains.put_off(owner, opened.due)
+
+    def _hold_missed_signals(self, subscription: SignalSubscription) -> None:
+        if moment := self._tokens.moments.get(subscription.owner.root.key):
+            missed = list_missed_signals(self._state, subscription.name, moment)
+            for signal in islice(missed, 1 if subscription.is_once else None):
+                self.turns.hold(subscription, signal)
 
     # Triggering events ------------------------------------------------------------------------------------------------
 
@@ -238,6 +272,7 @@ class EventCatcher:
             self._tokens.emit(TimerRepeated(timer.key, due, left))
         else:
             self._tokens.emit(WaitEnded(timer.key))
+        self.turns.dismiss(timer.key)
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
 
     def broadcast(self, name: str, variables: bytes) -> None:
@@ -255,7 +290,7 @@ class EventCatcher:
             adds_tokens = any(_is_start(receiver) or not receiver.is_once for receiver in receivers)
             size = len(receivers) * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0)
             memory_limits.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)
-        self._send_signal(subscriptions, DeliverSignal(name, variables))
+        self._send_signal(subscriptions, DeliverSignal(name, variables, sent_at=self._state.now))
 
     def throw_signal(self, instance: ElementInstance, name: str, variables: bytes) -> None:
         """Deliver an element's signal on all partitions.
@@ -275,9 +310,13 @@ class EventCatcher:
                 raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
         remote_starts = self._tokens.cells.reported.signal_starts.get(name, 0)
         starts = sum(map(_is_start, receivers)) + remote_starts
-        self._send_signal(
-            subscriptions, self._tokens.chains.throw(instance, name, variables, starts), instance.root.key
-        )
+        signal = self._tokens.chains.throw(instance, name, variables, starts)
+        moments = self._tokens.moments
+        if not (self._state.outboxes and moments.is_late(moments.find_time(instance))):
+            # Otherwise the small delays in a long chain of signals would add up, and look like an outage.
+            moments.pop(instance.root.key, None)
+        signal.sent_at = moments.find_time(instance)
+        self._send_signal(subscriptions, signal, instance.root.key)
 
     def _only_starts(self, name: str, receivers: list[SignalSubscription]) -> bool:
         """Return whether no running instance waits for a signal, in memory or on disk."""
@@ -310,16 +349,27 @@ class EventCatcher:
         if self._state.outboxes:
             self._tokens.written_bytes += len(signal.variables)
         self._tokens.send(ALL_OTHERS, signal)
+        signal = self._note_arrival(signal)
         self._deliver_signal(subscriptions, signal, thrower)
+        self.retention.keep_signal(signal)
+
+    def _note_arrival(self, signal: DeliverSignal) -> DeliverSignal:
+        """Return this partition's copy of a signal."""
+        state = self._state
+        sent_at = min(signal.sent_at or state.now, state.now)
+        number = state.kept_signals.last_number + 1
+        return replace(signal, sent_at=sent_at, number=number, is_late=self._tokens.moments.is_late(sent_at))
 
     def take_signal(self, signal: DeliverSignal) -> None:
         """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
         name = signal.name
+        signal = self._note_arrival(signal)
         subscriptions = self._list_subscriptions(signal.name)
         self._tokens.chains.receive(signal)
         excess = find_excess(signal.variables, len(subscriptions or ()))
         if not excess:
             self._deliver_signal(subscriptions, signal)
+            self.retention.keep_signal(signal)
             return
         for wait in subscriptions or ():
             if _is_start(wait):
@@ -366,11 +416,17 @@ class EventCatcher:
             until = 0 if self._state.signals else last_key
             self._tokens.emit(SignalPostponed(signal, 0, until, last_key, thrower))
         for subscription in subscriptions or ():
+            if signal.is_late and subscription.listens_since > signal.sent_at and not _is_start(subscription):
+                continue
             if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
                 if _is_start(subscription):
                     receiver = self._state.next_key()
-                else:
+                    if signal.is_late:
+                        self._tokens.moments[receiver] = Moment(signal.sent_at, signal_number=signal.number)
+                elif self.turns.admit(subscription, signal):
                     receiver = subscription.owner.root.key
+                else:
+                    continue
                 self._tokens.chains.note_receiver(receiver, signal)
                 self.receive(subscription, signal.variables)
 

@@ -1,35 +1,21 @@
-"""Keeps expired messages for subscriptions that are held up on their way from another cell (ADR 44)."""
+"""Finds the messages and signals that a delayed subscription would have got in time (ADRs 44 and 54)."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from flowplane_engine.core.records.requests import Subscribe
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.records.requests import DeliverSignal, Subscribe
+from flowplane_engine.core.tables.topics import FEW_ENTRIES
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.core.flow.moments import Moment
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message
-
-# A node notices within this time that a link has fallen silent.
-UNNOTICED_OUTAGE_MS: Final = 10_000
-# A subscription that arrives sooner counts as punctual, so that a small difference between clocks revives no message.
-_PUNCTUAL_MS: Final = 1000
-
-
-def may_be_needed(tokens: Tokens, message: Message) -> bool:
-    """Return whether a subscription that began before a message expired may still be on its way."""
-    cells = tokens.cells
-    state = tokens.state
-    if not cells.has_other_cells:
-        return False
-    if not cells.lacks_subscriptions and state.now >= message.expires_at + UNNOTICED_OUTAGE_MS:
-        return False
-    # This partition may lack the newest definitions too, so an unreceived message is kept whatever its name.
-    if not message.received_by:
-        return True
-    return state.processes.may_wait_for(message.name, besides=message.received_by)
 
 
 def may_hide_subscription(state: State, message_name: str) -> bool:
@@ -39,11 +25,44 @@ def may_hide_subscription(state: State, message_name: str) -> bool:
     return state.processes.may_several_wait_for(message_name)
 
 
-def find_delayed_start(tokens: Tokens, subscription: MessageSubscription | Subscribe) -> int:
-    """Return when a subscription began if an outage may have delayed it, or else 0."""
-    if not isinstance(subscription, Subscribe):
-        return 0
-    now = tokens.state.now
-    if tokens.cells.lacks_subscriptions or now - subscription.opened_at >= _PUNCTUAL_MS:
-        return min(subscription.opened_at, now)
-    return 0
+def find_cause(tokens: Tokens, subscription: MessageSubscription) -> int | None:
+    """Return the `cause` of a new subscription, as in `Subscribe`."""
+    moment = tokens.moments.get(subscription.owner.root.key)
+    if moment is None:
+        return None
+    return moment.message_key
+
+
+def list_available(
+    tokens: Tokens, subscription: MessageSubscription | Subscribe, after: int = 0, count: int = FEW_ENTRIES
+) -> Iterator[Message]:
+    """Return the messages after a key that a subscription can get, as `State.list_buffered` does."""
+    state = tokens.state
+    topic = (subscription.name, subscription.correlation_key)
+    at = min(subscription.opened_at or state.now, state.now)
+    if isinstance(subscription, Subscribe):
+        cause = subscription.cause
+        if cause is None and not (after or tokens.cells.lacks_subscriptions or tokens.moments.is_late(at)):
+            # A small difference between the clocks must not revive a message that a client knows to have expired.
+            at = state.now
+    else:
+        cause = find_cause(tokens, subscription)
+    last_key = cause or after
+    if partition_of_key(last_key) != state.partition:
+        return state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at)
+    # A message without a time to live may have followed within the same millisecond.
+    messages = state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at - 1)
+    return (it for it in messages if it.expires_at > at or (it.ttl_ms == 0 and it.key > last_key))
+
+
+def list_missed_signals(state: State, name: str, moment: Moment) -> Iterator[DeliverSignal]:
+    """Yield the signals that have passed since a moment, the oldest first."""
+    kept = state.kept_signals
+    # These have not begun their portions, and will find the subscription by themselves.
+    postponed = {it.signal.number for it in state.signals if not it.until}
+    for index in range(kept.count_before(moment.time), len(kept.signals)):
+        signal = kept.signals[index]
+        # What the instance's own steps throw has the same time too.
+        follows_cause = 0 < moment.signal_number < signal.number and not signal.chain
+        if signal.name == name and (signal.sent_at > moment.time or follows_cause) and signal.number not in postponed:
+            yield signal

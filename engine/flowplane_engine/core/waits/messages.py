@@ -3,40 +3,41 @@
 A message belongs to the partition of its correlation key. An instance on another partition subscribes there, and gets
 the message by a request. If it has moved on meanwhile, it returns the message for another instance.
 
-A message that could overtake an older one makes a round trip first: it is sent to no subscription, so the other
-partition returns it. Requests keep their order, so it comes back after the older message, if that returns, and after
-the instance's other subscriptions. The outboxes hold it meanwhile, so any later leader of any release continues.
+The instance's partition keeps the order (`core.waits.turns`). It returns a message only while it has no subscription
+that could take it, so the message is buffered again before any later subscription asks for the oldest one.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
 from itertools import islice
-from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
-from flowplane_engine.core.flow.command_limits import find_excess
+from flowplane_engine.core.flow.command_limits import find_excess, has_room
+from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.tracing import clean_traceparent
-from flowplane_engine.core.partitioning import PARTITION_SHIFT, partition_of_key
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, MessageReceipt
 from flowplane_engine.core.records.events import (
     ElementEntered,
     MessageCorrelated,
     MessageExpired,
     MessagePublished,
+    MessageRestored,
     MessageReturned,
     RemoteSubscribed,
     RemoteUnsubscribed,
     WaitEnded,
 )
-from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage, Subscribe, Unsubscribe
+from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage, Subscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.tables.holds import find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription
-from flowplane_engine.core.tables.message_buffer import Message
+from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
+from flowplane_engine.core.tables.topics import FEW_ENTRIES
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
-from flowplane_engine.core.waits.delayed import find_delayed_start, may_be_needed
+from flowplane_engine.core.waits.delayed import find_cause, list_available
 from flowplane_engine.core.waits.message_quota import check_message
-from flowplane_engine.core.waits.open_deliveries import OpenDeliveries, OpenDelivery, identify_sequence
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -50,8 +51,6 @@ if TYPE_CHECKING:
 
 # A message that is not kept is offered to this many instances of a process on other partitions, until one takes it.
 MAX_REMOTE_CANDIDATES = 1000
-# A new subscription is compared with this many of the next ones. This bounds the cost of opening thousands at once.
-_MAX_COMPETITORS = 50
 
 
 class Correlation(NamedTuple):
@@ -70,7 +69,8 @@ class MessageBroker:
         self._state = tokens.state
         self._catcher = catcher
         self.backlogs = Backlogs(tokens)
-        self._open_deliveries: defaultdict[int, OpenDeliveries] = defaultdict(OpenDeliveries)
+        self._turns = catcher.turns
+        self._retention = catcher.retention
 
     def publish(
         self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str, traceparent: str
@@ -91,7 +91,7 @@ class MessageBroker:
                 "already and has not expired.",
             )
         state.pages.load_subscribers((name, correlation_key))
-        is_kept = ttl_ms > 0 or self._tokens.cells.lacks_subscriptions
+        is_kept = ttl_ms > 0 or self._retention.is_stalled
         check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
         # One instance of each process gets it.
         processes = {
@@ -113,12 +113,12 @@ class MessageBroker:
             self.expire(message)
         return message.key
 
-    def expire(self, message: Message) -> bool:
-        """Drop a message whose time is over, unless a delayed subscription may need it. Return whether it is gone."""
-        if may_be_needed(self._tokens, message):
-            return False
-        self._tokens.emit(MessageExpired(message.key))
-        return True
+    def expire(self, message: Message) -> None:
+        """Drop a message whose time is over, unless a delayed subscription may need it."""
+        if self._retention.may_be_needed(message) or (self._state.backlogs and self.backlogs.owes(message)):
+            self._retention.keep_message(message)
+        else:
+            self._tokens.emit(MessageExpired(message.key))
 
     def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
@@ -136,7 +136,7 @@ class MessageBroker:
             return Correlation(0, [], [])
         check_message(self._tokens, topic, variables, is_kept=False)
         message = self._add(name, correlation_key, variables, len(processes), traceparent=traceparent)
-        instance_keys = self._offer(message, processes)
+        instance_keys = self._offer(message, processes, can_wait=False)
         self._tokens.emit(MessageExpired(message.key))
         return Correlation(message.key, instance_keys, list(remote.values()))
 
@@ -158,9 +158,12 @@ class MessageBroker:
         subscription = self._state.find_wait(subscription_key)
         if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
             return []
-        return self._receive(subscription, variables, message_key)
+        if self._turns.has_missed_deadline(subscription):
+            return []
+        return self.receive(subscription, variables, message_key)
 
-    def _receive(self, subscription: MessageSubscription, variables: bytes, message_key: int) -> list[int]:
+    def receive(self, subscription: MessageSubscription, variables: bytes, message_key: int) -> list[int]:
+        """Trigger a subscription's event, and return a list with its process instance's key."""
         instance_key = subscription.owner.process_instance.key
         before = len(self._tokens.events)
         self._catcher.receive(subscription, variables)
@@ -191,42 +194,56 @@ class MessageBroker:
         if excess := find_excess(variables, receivers):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
         key = self._state.next_key()
-        expires_at = self._state.now + max(ttl_ms, 0)
+        ttl_ms = max(ttl_ms, 0)
+        expires_at = self._state.now + ttl_ms
         may_begin_trace = self._tokens.tracer is not None and name in self._state.message_starts
         if may_begin_trace:
             traceparent = clean_traceparent(traceparent)
         else:
             traceparent = ""
-        self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent))
+        self._tokens.emit(
+            MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent, ttl_ms)
+        )
         return self._state.messages[key]
 
-    def _offer(self, message: Message, processes: set[str], *, is_returned: bool = False) -> list[int]:
+    def _offer(self, message: Message, processes: set[str], *, can_wait: bool = True) -> list[int]:
         """Give a message to a waiting instance of each of these processes, or else start one with it.
 
         Return the keys of the process instances of this partition that got it, beginning with those that it started.
+        A message whose caller needs that answer cannot wait for its turn.
         """
         started_keys = []
         instance_keys = []
         state = self._state
         topic = (message.name, message.correlation_key)
-        if state.backlogs:
+        if state.backlogs and can_wait:
             processes = {process_id for process_id in processes if not self.backlogs.queues(message, process_id)}
         for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
             if process_id not in processes:
                 continue
             for subscription in subscriptions.values():
-                if subscription.key not in state.waits:
+                if subscription.key not in state.waits or self._has_missed(subscription, message.expires_at):
                     continue
-                if receivers := self._correlate(message, subscription):
+                if receivers := self._correlate(message, subscription, can_wait=can_wait):
                     instance_keys += receivers
                     break
         for process_id, remote in state.remote_subscriptions.by_process(topic).items():
-            if process_id in processes:
-                self._send(message, next(iter(remote.values())), is_returned=is_returned)
+            in_time = (it for it in remote.values() if not self._has_missed(it, message.expires_at))
+            if process_id in processes and (first := next(in_time, None)):
+                self._send(message, first)
         for process_id, start in list(state.message_starts.get(message.name, {}).items()):
-            if process_id in processes:
+            if process_id in processes and message.key > state.starts_after[process_id][message.name]:
                 started_keys += self._start_instance(message, start)
         return started_keys + instance_keys
+
+    def _has_missed(self, subscription: MessageSubscription | Subscribe, expires_at: int) -> bool:
+        """Return whether a subscription began clearly after the expiry of a message that another one has left."""
+        return 0 < expires_at < subscription.opened_at and self._tokens.moments.is_late(expires_at)
+
+    def _is_served(self, subscription: MessageSubscription, message_key: int) -> bool:
+        """Return whether a subscription takes only one message, and holds an older one."""
+        hold = self._state.holds.get(subscription.key)
+        return hold is not None and subscription.is_once and find_turn(hold.arrivals[0])[-1] < message_key
 
     def _mark_received(self, message: Message, process_id: str) -> None:
         if message.key in self._state.messages:
@@ -235,12 +252,31 @@ class MessageBroker:
             # The message was returned after its expiry, and exists only during this command.
             message.received_by += (process_id,)
 
-    def _correlate(self, message: Message, subscription: MessageSubscription) -> list[int]:
+    def _correlate(self, message: Message, subscription: MessageSubscription, *, can_wait: bool = True) -> list[int]:
         process_id = subscription.process_id
-        if process_id in message.received_by or not self._catcher.check_room(subscription, message.variables):
+        if process_id in message.received_by or self._is_served(subscription, message.key):
+            return []
+        if not can_wait and self._turns.has_missed_deadline(subscription):
+            return []
+        if not self._catcher.check_room(subscription, message.variables):
             return []
         self._mark_received(message, process_id)
-        return self._receive(subscription, message.variables, message.key)
+        if can_wait and not self._turns.admit(subscription, self._make_delivery(message, subscription)):
+            return [subscription.owner.process_instance.key]
+        return self.receive(subscription, message.variables, message.key)
+
+    def _make_delivery(self, message: Message, subscription: MessageSubscription | Subscribe) -> DeliverMessage:
+        return DeliverMessage(
+            subscription.key,
+            subscription.process_id,
+            message.key,
+            message.name,
+            message.correlation_key,
+            message.variables,
+            message.traceparent,
+            max(message.published_at, min(subscription.opened_at or self._state.now, self._state.now)),
+            message.expires_at,
+        )
 
     def _start_instance(self, message: Message, start: Element) -> list[int]:
         """Start an instance, unless one started by the same correlation key is still running."""
@@ -265,53 +301,33 @@ class MessageBroker:
                 self._subscribe_at(home, subscription)
                 continue
             if subscription.key in self._state.waits:
-                first = self._choose_first(subscription)
-                if first is not subscription:
-                    tokens.new_subscriptions.remove(first)
-                    tokens.new_subscriptions.appendleft(subscription)
-                self._correlate_buffered(first, portion)
+                self._correlate_buffered(subscription, portion)
             if tokens.steps:
                 # These steps may end other subscriptions, which must not use up a message then.
                 return
         while tokens.released_keys:
-            process_id, correlation_key = tokens.released_keys.popleft()
-            latest = self._state.latest.get(process_id)
-            if latest is None:
-                continue
-            oldest = []
-            for name in latest.start_messages:
-                if message := self._find_next_start(process_id, (name, correlation_key)):
-                    oldest.append(message)
-            if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
-                self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
+            self._start_next(*tokens.released_keys.popleft())
 
-    def _list_competitors(self, subscription: MessageSubscription) -> list[MessageSubscription]:
-        """Return the instance's further new subscriptions to other messages with the same correlation key."""
-        return [
-            other
-            for other in islice(self._tokens.new_subscriptions, _MAX_COMPETITORS)
-            if other.correlation_key == subscription.correlation_key
-            and other.name != subscription.name
-            and other.key in self._state.waits
-            and other.owner.process_instance is subscription.owner.process_instance
-        ]
-
-    def _choose_first(self, subscription: MessageSubscription) -> MessageSubscription:
-        """Return a new subscription, or the competitor that has an older buffered message."""
-        competitors = self._list_competitors(subscription)
-        if not competitors or self._find_oldest_key(subscription, subscription.name) == inf:
-            return subscription
-        return min(subscription, *competitors, key=lambda it: self._find_oldest_key(it, it.name))
-
-    def _find_oldest_key(self, subscription: MessageSubscription | Subscribe, name: str) -> float:
-        """Return the key of the next message with a name for a subscription's instance, or infinity."""
-        buffered = self._state.list_buffered(subscription.process_id, (name, subscription.correlation_key))
-        return next((message.key for message in buffered), inf)
+    def _start_next(self, process_id: str, correlation_key: str, released_at: int) -> None:
+        """Start an instance with the oldest message that has waited for a correlation key."""
+        state = self._state
+        latest = state.latest.get(process_id)
+        if latest is None:
+            return
+        found = (self._find_next_start(process_id, (it, correlation_key), released_at) for it in latest.start_messages)
+        if message := min(filter(None, found), key=lambda buffered: buffered.key, default=None):
+            time = max(released_at, message.published_at)
+            for key in self._start_instance(message, state.message_starts[message.name][process_id]):
+                if time < state.now:
+                    self._tokens.moments[key] = Moment(time, message.key)
 
     def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
         for message in self._buffered_for(subscription, portion, after):
+            if self._is_served(subscription, message.key):
+                break
             if self._correlate(message, subscription) and subscription.is_once:
                 break
+        self._turns.wake(subscription.key)
 
     def continue_backlog(self, key: int) -> None:
         """Give a subscription the next portion of its backlog."""
@@ -326,23 +342,21 @@ class MessageBroker:
         else:
             self.backlogs.end(key)
 
-    def _find_next_start(self, process_id: str, topic: Topic) -> Message | None:
+    def _find_next_start(self, process_id: str, topic: Topic, at: int) -> Message | None:
         """Return the oldest message that was published while the process had a start event for it."""
         state = self._state
-        first = next(state.list_buffered(process_id, topic), None)
+        first = next(state.list_buffered(process_id, topic, at=at), None)
         after = state.starts_after[process_id][topic[0]]
         if first is None or first.key > after:
             return first
-        return next(state.list_buffered(process_id, topic, after=after), None)
+        return next(state.list_buffered(process_id, topic, after=after, at=at), None)
 
     def _buffered_for(
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int
     ) -> Iterable[Message]:
         """Return the messages that a subscription gets now. If it takes only one, the caller must stop after that."""
         if subscription.is_once:
-            topic = (subscription.name, subscription.correlation_key)
-            at = find_delayed_start(self._tokens, subscription)
-            return self._state.list_buffered(subscription.process_id, topic, at=at)
+            return list_available(self._tokens, subscription)
         return self.backlogs.take_portion(subscription, portion, after)
 
     # On the partition of the instance ---------------------------------------------------------------------------------
@@ -350,35 +364,65 @@ class MessageBroker:
     def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
         if wait.key in self._state.waits:
             request = Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)
-            if self._tokens.new_subscriptions:
-                request.competing_names = tuple(sorted({other.name for other in self._list_competitors(wait)}))
-                self._tokens.written_bytes += sum(map(len, request.competing_names))
+            request.opened_at = wait.opened_at or self._state.now
+            request.cause = find_cause(self._tokens, wait)
             if self._tokens.cells.has_other_cells:
-                request.opened_at = self._state.now
                 request.instances = wait.owner.process_instance.key, wait.owner.root.key
             self._tokens.send(home, request)
 
     def take_delivery(self, delivery: DeliverMessage) -> None:
-        """Give a message from another partition to its subscription, or return it."""
-        if not self.deliver(delivery.subscription_key, delivery.variables, delivery.message_key):
-            self._tokens.send(partition_of_key(delivery.message_key), ReturnMessage(delivery))
+        """Give a message from another partition to its subscription, or pass it on."""
+        self._turns.progress.take_served_key(partition_of_key(delivery.message_key), delivery.served_key)
+        subscription = self._state.find_wait(delivery.subscription_key)
+        if not isinstance(subscription, MessageSubscription):
+            self.pass_on(delivery)
+        elif not self._catcher.check_room(subscription, delivery.variables):
+            self.give_back(delivery)
+        elif self._turns.admit(subscription, delivery):
+            self.receive(subscription, delivery.variables, delivery.message_key)
+
+    def pass_on(self, delivery: DeliverMessage) -> None:
+        """Give a message whose subscription has ended to the next one of its process here, or else return it."""
+        state = self._state
+        if state.format >= OUTAGES_FORMAT:
+            topic = (delivery.name, delivery.correlation_key)
+            state.pages.load_subscribers(topic)
+            successors = state.message_subscriptions.by_process(topic).get(delivery.process_id, {})
+            for successor in islice(successors.values(), FEW_ENTRIES):
+                if self._has_missed(successor, delivery.expires_at) or self._is_served(successor, delivery.message_key):
+                    continue
+                if has_room(successor.owner, delivery.variables):
+                    self._turns.hold(successor, delivery)
+                    return
+        self.give_back(delivery)
+
+    def give_back(self, delivery: DeliverMessage) -> None:
+        """Return a message to its partition, which offers it to other instances."""
+        home = partition_of_key(delivery.message_key)
+        if home == self._state.partition:
+            self.take_back(delivery)
+        else:
+            self._tokens.send(home, ReturnMessage(delivery))
+
+    def put_back(self, delivery: DeliverMessage) -> None:
+        """Like `give_back`, but run no step on this partition."""
+        if partition_of_key(delivery.message_key) == self._state.partition:
+            self._buffer_again(delivery)
+        else:
+            self.give_back(delivery)
 
     # On the partition of the message ----------------------------------------------------------------------------------
 
     def subscribe(self, subscription: Subscribe) -> None:
         """Add the subscription of an instance on another partition, and send it the buffered messages."""
         self._tokens.emit(RemoteSubscribed(subscription))
+        self._turns.progress.note_subscription(subscription.key)
         self._send_buffered(subscription)
 
     def _send_buffered(self, subscription: Subscribe, after: int = 0) -> None:
         for message in self._buffered_for(subscription, Portion(), after):
-            if self._send(message, subscription) and subscription.is_once:
+            if self._send(message, subscription, is_buffered=True) and subscription.is_once:
                 break
-
-    def take_unsubscription(self, request: Unsubscribe) -> None:
-        """End a subscription, and note which messages its partition can no longer return."""
-        self._open_deliveries[partition_of_key(request.key)].close_through(request.received)
-        self.unsubscribe(request.key, request.name, request.correlation_key)
 
     def unsubscribe(self, key: int, name: str, correlation_key: str) -> None:
         """Remove the subscription of an instance on another partition, if it is still here."""
@@ -386,72 +430,41 @@ class MessageBroker:
         if key in self._state.remote_subscriptions.get((name, correlation_key), ()):
             self._tokens.emit(RemoteUnsubscribed(key, name, correlation_key))
 
-    def _send(self, message: Message, subscription: Subscribe, *, is_returned: bool = False) -> bool:
-        """Send a message in its turn. Return False if the process has got it before."""
-        process_id = subscription.process_id
-        if process_id in message.received_by:
+    def _send(self, message: Message, subscription: Subscribe, *, is_buffered: bool = False) -> bool:
+        """Send a message. Return False if the process has got it before."""
+        if subscription.process_id in message.received_by:
             return False
-        if not subscription.is_once:
-            self._send_delivery(message, process_id, subscription.key)
-            return True
-        receiver = partition_of_key(subscription.key)
-        outbox = self._state.outboxes[receiver]
-        deliveries = self._open_deliveries[receiver]
-        sequence = identify_sequence(process_id, message.correlation_key)
-        name_hash = hash(message.name)
-        is_early = False
-        if self._keeps_order(message, process_id):
-            older = deliveries.list_older(sequence, message.key)
-            if any(it.is_round_trip and it.name_hash == name_hash and it.number > outbox.delivered for it in older):
-                # That message is sure to come back for this subscription, so this one stays buffered.
-                return True
-            # After a return, the competing subscriptions have arrived and got their messages, or they have ended.
-            names = () if is_returned else subscription.competing_names
-            is_early = bool(older) or any(self._find_oldest_key(subscription, name) < message.key for name in names)
-        if is_early:
-            # A partition never issues the lowest key of its range.
-            self._send_delivery(message, process_id, receiver << PARTITION_SHIFT)
-        else:
-            self._send_delivery(message, process_id, subscription.key, ends_subscription=True)
-        deliveries.add(OpenDelivery(outbox.sent, sequence, message.key, name_hash, is_round_trip=is_early))
-        return True
-
-    def _keeps_order(self, message: Message, process_id: str) -> bool:
-        """An expired message cannot wait for its turn. Subscriptions that share messages must not delay each other."""
-        waiting = self._state.remote_subscriptions.by_process((message.name, message.correlation_key))
-        return message.expires_at > self._state.now and len(waiting.get(process_id, ())) == 1
-
-    def _send_delivery(self, message: Message, process_id: str, key: int, *, ends_subscription: bool = False) -> None:
-        self._mark_received(message, process_id)
+        self._mark_received(message, subscription.process_id)
         self._tokens.written_bytes += len(message.variables)
-        if ends_subscription:
-            self.unsubscribe(key, message.name, message.correlation_key)
-        self._tokens.send(
-            partition_of_key(key),
-            DeliverMessage(
-                key,
-                process_id,
-                message.key,
-                message.name,
-                message.correlation_key,
-                message.variables,
-                message.traceparent,
-            ),
-        )
+        receiver = partition_of_key(subscription.key)
+        delivery = self._make_delivery(message, subscription)
+        delivery.served_key = self._turns.progress.find_served_key(receiver)
+        if subscription.is_once:
+            self.unsubscribe(subscription.key, message.name, message.correlation_key)
+        elif is_buffered:
+            # Further buffered messages may follow this one.
+            delivery.served_key = min(delivery.served_key, subscription.key - 1)
+        self._tokens.send(receiver, delivery)
+        return True
 
     def take_back(self, delivery: DeliverMessage) -> None:
         """Offer a returned message to the other instances of its process."""
-        deliveries = self._open_deliveries[partition_of_key(delivery.subscription_key)]
-        deliveries.close_returned(
-            identify_sequence(delivery.process_id, delivery.correlation_key), delivery.message_key
-        )
         # A subscription that had no room subscribes again when its incident is resolved.
         self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
         self._state.pages.load_subscribers((delivery.name, delivery.correlation_key))
-        message = self._state.find_message(delivery.message_key)
-        if message is None:
-            message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, 0, "")
-            message.traceparent = delivery.traceparent
-        else:
-            self._tokens.emit(MessageReturned(message.key, delivery.process_id))
-        self._offer(message, {delivery.process_id}, is_returned=True)
+        self._offer(self._buffer_again(delivery), {delivery.process_id})
+
+    def _buffer_again(self, delivery: DeliverMessage) -> Message:
+        state = self._state
+        # A message that is gone before its expiry was deleted by a person.
+        can_restore = 0 < delivery.expires_at <= state.now and state.format >= OUTAGES_FORMAT
+        if state.find_message(delivery.message_key) is None:
+            if not can_restore:
+                return rebuild_message(delivery)
+            # It is not known any more which other processes have got it, and none may get it twice.
+            processes = state.processes.list_waiting_for(delivery.name).union(
+                state.message_starts.get(delivery.name, ())
+            )
+            self._tokens.emit(MessageRestored(delivery, tuple(sorted(processes))))
+        self._tokens.emit(MessageReturned(delivery.message_key, delivery.process_id))
+        return state.messages[delivery.message_key]

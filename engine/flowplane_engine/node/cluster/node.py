@@ -481,7 +481,10 @@ class ClusterNode(Node):
             self._direct_replicas()
 
     def _direct_replicas(self) -> None:
-        leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
+        nodes = [self._describe(), *self._peers.alive.values()]
+        for node in nodes:
+            self._upgraded.note(self.layout.first_node + node.node_id, node.max_format, is_serving=node.is_whole)
+        leadership = Leadership(self.layout, nodes)
         self._leadership = leadership
         self._postpone_partitions()
         self.ready_jobs.served_at_leaders = {

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.state.formats import LATEST_FORMAT
+from flowplane_engine.core.state.formats import LATEST_FORMAT, OUTAGES_FORMAT
 from flowplane_engine.node.cells.other_cells import OtherCells
 from flowplane_engine.node.cells.remote_jobs import RemoteJobs
 from flowplane_engine.node.cells.reports import Member
@@ -22,6 +22,7 @@ from flowplane_engine.node.partitions.growth import PartitionGrowth
 from flowplane_engine.node.partitions.ready_jobs import ReadyJobs
 from flowplane_engine.node.partitions.relay import Relay
 from flowplane_engine.node.partitions.tracing import TracingSwitch
+from flowplane_engine.node.partitions.upgraded_nodes import UpgradedNodes
 from flowplane_engine.node.partitions.view_lag import ViewLag
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.log.client import RequestFailed
@@ -79,6 +80,8 @@ class Node(ABC):
         self.first_replica = replicas[self.layout.partition_ids[0]]
         self.postponed_partitions: set[int] = set()
         self.cells = OtherCells(self.layout)
+        self._upgraded = UpgradedNodes(self.layout, replicas)
+        self.cells.listeners.append(self._note_other_cells)
         self.growth = PartitionGrowth(replicas, folder, self.cells)
         self.relay: Relay | None = None
         if self.layout.partitions > 1:
@@ -109,8 +112,15 @@ class Node(ABC):
         return [replica.state for replica in self.replicas.values() if replica.id != without]
 
     def find_common_format(self) -> int:
-        """Return the highest data format that the running nodes of all cells read."""
-        return min([self._find_format_of_cell(), *(report.max_format for report in self.cells.reports.values())])
+        """Return the highest data format that the running nodes of all cells read, and no rollback must avoid."""
+        common = min([self._find_format_of_cell(), *(report.max_format for report in self.cells.reports.values())])
+        if self._upgraded.is_complete:
+            return common
+        return min(common, OUTAGES_FORMAT - 1)
+
+    def _note_other_cells(self) -> None:
+        for node_id, report in self.cells.reports.items():
+            self._upgraded.note(node_id, report.max_format, is_serving=report.is_ready)
 
     def _find_format_of_cell(self) -> int:
         return LATEST_FORMAT

@@ -114,7 +114,7 @@ def test_the_subscriptions_of_one_command_share_a_portion(tmp_path):
         assert scenario.jobs().count("work") == 9
 
 
-def test_a_new_message_waits_for_its_turn_unless_it_could_expire():
+def test_a_new_message_waits_for_its_turn_whatever_its_time_to_live():
     scenario = buffer(PORTION + 1)
     scenario.start({"order": "a"})
 
@@ -122,7 +122,7 @@ def test_a_new_message_waits_for_its_turn_unless_it_could_expire():
         scenario.publish("paid", "a", {"number": name}, ttl=ttl)
     scenario.wait(0)
 
-    assert received(scenario)[PORTION:] == ["brief", "not kept", PORTION, "patient"]
+    assert received(scenario)[PORTION:] == [PORTION, "patient", "brief", "not kept"]
 
 
 def test_the_rest_is_kept_for_the_next_instance():

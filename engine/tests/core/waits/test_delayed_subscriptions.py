@@ -7,7 +7,8 @@ from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.rejections import CommandRejected
 from tests.core.paging import Stores, page_out
-from tests.core.partitions import Partitions, key_at
+from tests.core.partitions import key_at
+from tests.core.waits.races import Outages
 from tests.languages.bpmn.build import boundary, end, message, process, receive_task, service_task, signal, start
 
 KEY = key_at(2, partitions=2)
@@ -19,9 +20,7 @@ def waiting_for(name):
 
 def cut_off(*other_files, interrupting=True):
     paid = boundary("paid", "wait", message("paid", "=order"), interrupting=interrupting)
-    cluster = Partitions(
-        process(start(), service_task("wait"), [paid, service_task("ship")]), *other_files, partitions=2
-    )
+    cluster = Outages(process(start(), service_task("wait"), [paid, service_task("ship")]), *other_files, partitions=2)
     facts = CellFacts(has_other_cells=True, lacks_subscriptions=True)
     for leader in cluster.leaders.values():
         leader.take_over(MemoryLimits(), cells=facts)
@@ -44,12 +43,9 @@ def test_only_an_instance_that_waited_in_time_gets_an_expired_message(ttl, inter
     cluster.settle()
 
     assert cluster.jobs("ship") == [(in_time, {"order": KEY, "which": "in time"})]
-    home = cluster.leaders[2]
-    assert home.next_due() is None
     facts.lacks_subscriptions = False
-    assert home.next_due() == cluster.now
-    cluster.wait(0)
-    assert not home.state.messages
+    cluster.run(15)
+    assert not cluster.leaders[2].state.messages
 
 
 def test_a_message_that_has_expired_on_disk_is_found_too(tmp_path):
@@ -118,7 +114,7 @@ def test_without_an_outage_an_expired_message_goes_to_nobody_and_is_dropped_soon
     home = cluster.leaders[2]
     assert cluster.now < home.next_due() <= cluster.now + 15_000
 
-    cluster.wait(15)
+    cluster.run(15)
 
     assert not home.state.messages
     assert cluster.jobs("ship") == []

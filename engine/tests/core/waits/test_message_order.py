@@ -4,13 +4,17 @@ import json
 from random import Random
 
 import pytest
+from flowplane_engine.core.waits import backlogs
 from tests.core.partitions import Partitions, key_at
+from tests.core.waits.races import A, B, Outages, handler, model
 from tests.languages.bpmn.build import (
+    boundary,
     catch,
     event_gateway,
     exclusive,
     message,
     process,
+    receive_task,
     script_task,
     service_task,
     start,
@@ -107,10 +111,52 @@ def test_no_delay_changes_the_order(seed):
 
 
 @pytest.mark.parametrize("seed", seeds(10))
-def test_new_leaders_of_the_messages_partition_deliver_each_message_once(seed):
+def test_new_leaders_of_the_messages_partition_keep_the_order(seed):
     cluster = Partitions(COLLECT, partitions=2)
     key = start_collecting(cluster, 2)
 
     play(cluster, Random(seed), crashing=1)
 
-    assert sorted(collect_the_rest(cluster, 2, key)) == list(range(20))
+    assert collect_the_rest(cluster, 2, key) == list(range(20))
+
+
+@pytest.mark.parametrize("names", ["BBA", "ABAB"])
+def test_messages_without_a_time_to_live_keep_their_order(names):
+    cluster = Partitions(COLLECT, partitions=2)
+    key = start_collecting(cluster, 2)
+    cluster.settle()
+
+    for number, name in enumerate(names):
+        cluster.publish(name, KEY, {"n": number})
+
+    assert collect_the_rest(cluster, 2, key) == list(range(len(names)))
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+@pytest.mark.parametrize("portion", [2, 1000])
+@pytest.mark.parametrize("is_boundary", [False, True])
+def test_a_non_interrupting_event_gets_only_the_messages_before_the_last(partition, portion, is_boundary, monkeypatch):
+    monkeypatch.setattr(backlogs, "MESSAGES_AT_ONCE", portion)
+    adding = [boundary("handled", "close", A, interrupting=False)] if is_boundary else handler(A, interrupting=False)
+    cluster = Outages(model(receive_task("close", B), adding), partitions=2)
+    for name in "AAAAABAA":
+        cluster.publish(name, KEY, ttl=60)
+
+    start_collecting(cluster, partition)
+    cluster.run(2)
+
+    assert cluster.path.count("handled") == 5
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_the_oldest_message_wins_among_sixty_waits(partition):
+    waits = (["next", catch(f"m{number}", message(f"m{number}", "=id"))] for number in range(60))
+    cluster = Outages(model(event_gateway("next"), *waits), partitions=2)
+    for name in ("m59", "m0"):
+        cluster.publish(name, KEY, ttl=60)
+
+    start_collecting(cluster, partition)
+    cluster.run()
+
+    assert "m59" in cluster.path

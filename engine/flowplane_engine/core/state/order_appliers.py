@@ -1,0 +1,93 @@
+"""Applies the events of `core.records.order_events`."""
+
+from __future__ import annotations
+
+from bisect import insort
+from typing import TYPE_CHECKING, Any, Protocol
+
+from msgspec.structs import replace
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.tables.holds import Hold, KeptSignals, find_turn
+from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.state.due_times import DueTimes
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+
+
+class _Tables(Protocol):
+    """What these events change in `State`."""
+
+    instances: dict[int, ElementInstance]
+    waits: dict[int, Wait]
+    due: DueTimes
+    holds: dict[int, Hold]
+    kept_signals: KeptSignals
+
+    def restore_message(self, message: Message) -> None: ...
+
+
+class OrderAppliers:
+    """Changes the holds and the kept signals of one state."""
+
+    def __init__(self, state: _Tables) -> None:
+        self._state = state
+        self.appliers: dict[type[e.Event], Callable[[Any], None]] = {
+            e.TimerHeld: self._hold_timer,
+            e.ArrivalHeld: self._hold_arrival,
+            e.ArrivalTaken: self._take_arrival,
+            e.HoldEnded: self._end_hold,
+            e.HoldReleased: self._release,
+            e.MessageRestored: self._restore_message,
+            e.SignalKept: lambda event: state.kept_signals.add(event.signal),
+            e.SignalsDropped: lambda event: state.kept_signals.drop(event.count),
+            e.BranchEnded: self._end_branch,
+        }
+
+    def _hold_timer(self, event: e.TimerHeld) -> None:
+        timer = self._state.waits[event.key]
+        assert isinstance(timer, Timer)
+        timer.is_held = True
+        self._state.holds[event.key] = Hold(event.due)
+
+    def _end_hold(self, event: e.HoldEnded) -> None:
+        del self._state.holds[event.key]
+        timer = self._state.waits.get(event.key)
+        if isinstance(timer, Timer):
+            timer.is_held = False
+            self._state.due.schedule(timer, timer.due)
+
+    def _hold_arrival(self, event: e.ArrivalHeld) -> None:
+        hold = self._state.holds.setdefault(event.key, Hold(owner_key=event.owner_key))
+        insort(hold.arrivals, event.arrival, key=find_turn)
+
+    def _take_arrival(self, event: e.ArrivalTaken) -> None:
+        arrivals = self._state.holds[event.key].arrivals
+        del arrivals[0]
+        if not arrivals:
+            del self._state.holds[event.key]
+
+    def _release(self, event: e.HoldReleased) -> None:
+        self._state.holds[event.key].is_released = True
+
+    def _restore_message(self, event: e.MessageRestored) -> None:
+        message = rebuild_message(event.delivery)
+        message.received_by = event.received_by
+        self._state.restore_message(message)
+
+    def _end_branch(self, event: e.BranchEnded) -> None:
+        self._state.instances[event.key].branch_ended_at = event.time
+
+
+def shift_order(state: _Tables, milliseconds: int) -> None:
+    """Move the times of holds and kept signals back with the clock. Events share these rows, so they are copied."""
+    for hold in state.holds.values():
+        if hold.due:
+            hold.due = max(hold.due - milliseconds, 1)
+        hold.arrivals = [replace(arrival, time=arrival.time - milliseconds) for arrival in hold.arrivals]
+    kept = state.kept_signals
+    kept.signals = [replace(signal, sent_at=signal.sent_at - milliseconds) for signal in kept.signals]

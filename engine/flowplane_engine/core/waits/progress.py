@@ -1,0 +1,104 @@
+"""Finds out whether another partition has delivered all that was published there up to a time.
+
+Requests keep their order, so the answer to a question follows every earlier message and signal. No two clocks are
+compared for that. Only the leader's memory has the answers, and a new leader asks again.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.records.requests import AskProgress, TellProgress
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+
+# A partition that has not answered for this long counts as unreachable.
+PATIENCE_MS: Final = 5000
+# A salvage can discard a question or its answer.
+_REPEAT_MS: Final = 10_000
+
+
+@dataclass(slots=True)
+class Peer:
+    """What is known of another partition.
+
+    Attributes:
+        delivered_until: all that it had acknowledged at this time has arrived.
+        served_key: it has got the subscriptions up to this key, and has sent them its buffered messages.
+        backlogs: the subscriptions for which it has further buffered messages.
+        silent_since: when the first unanswered question was sent, or 0.
+        asked_at, asked_number: the time and the request's number of the last question.
+        subscribed_key: the highest key among its subscriptions that have arrived here.
+    """
+
+    delivered_until: int = 0
+    served_key: int = 0
+    backlogs: frozenset[int] = frozenset()
+    silent_since: int = 0
+    asked_at: int = 0
+    asked_number: int = 0
+    subscribed_key: int = 0
+
+
+class Progress:
+    """Asks and answers. `wanted` has the partitions to ask once the present steps have sent their subscriptions."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self.peers: defaultdict[int, Peer] = defaultdict(Peer)
+        self.wanted: set[int] = set()
+        self._tokens = tokens
+        self._state = tokens.state
+
+    def is_unreachable(self, partition: int) -> bool:
+        """Return whether a partition has left a question unanswered for too long."""
+        return 0 < self.peers[partition].silent_since <= self._state.now - PATIENCE_MS
+
+    def ask_wanted(self) -> None:
+        """Keep one question to each partition in flight, which all waits share."""
+        state = self._state
+        for partition in sorted(self.wanted):
+            peer = self.peers[partition]
+            outbox = state.outboxes[partition]
+            may_be_lost = outbox.delivered >= peer.asked_number and state.now - peer.asked_at >= _REPEAT_MS
+            if may_be_lost or not peer.silent_since:
+                self._tokens.send(partition, AskProgress(state.now, state.last_key))
+                peer.silent_since = peer.silent_since or state.now
+                peer.asked_at = state.now
+                peer.asked_number = outbox.sent
+        self.wanted.clear()
+
+    def answer(self, sender: int, question: AskProgress) -> None:
+        """Answer behind all that is in the outbox."""
+        self._tokens.send(sender, TellProgress(question, self._list_backlogs(sender)))
+
+    def take_answer(self, sender: int, answer: TellProgress) -> None:
+        """Note an answer. One from before a step of the clock backwards proves no time."""
+        peer = self.peers[sender]
+        peer.silent_since = 0
+        peer.served_key = max(peer.served_key, answer.question.last_key)
+        peer.backlogs = frozenset(answer.backlogs)
+        if answer.question.asked_at <= self._state.now:
+            peer.delivered_until = answer.question.asked_at
+
+    def note_subscription(self, key: int) -> None:
+        """Note that another partition's subscription has arrived. They come in the order of their keys."""
+        peer = self.peers[partition_of_key(key)]
+        peer.subscribed_key = max(peer.subscribed_key, key)
+
+    def find_served_key(self, receiver: int) -> int:
+        """Return the `served_key` for a delivery, which saves most questions about competing messages."""
+        if self._state.backlogs and self._list_backlogs(receiver):
+            return 0
+        return self.peers[receiver].subscribed_key
+
+    def take_served_key(self, sender: int, key: int) -> None:
+        """Note the `served_key` of a delivery."""
+        peer = self.peers[sender]
+        peer.served_key = max(peer.served_key, key)
+
+    def _list_backlogs(self, partition: int) -> list[int]:
+        return [key for key in self._state.backlogs if partition_of_key(key) == partition]

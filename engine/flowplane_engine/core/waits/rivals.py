@@ -1,0 +1,87 @@
+"""Finds the waits of an instance tree whose order can decide its path."""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from flowplane_engine.core.flow.race_facts import find_race_facts
+from flowplane_engine.core.tables.instances import FEW_CHILDREN, MessageSubscription, SignalSubscription, Timer
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.core.tables.instances import ElementInstance
+
+Receiver: TypeAlias = MessageSubscription | SignalSubscription
+Rival: TypeAlias = Timer | Receiver
+
+# Among many tokens at one element, the oldest stand for all. Otherwise each of thousands would look at all others.
+_SAMPLED_TOKENS: Final = 4
+
+
+def list_rivals(wait: Rival) -> list[Rival]:
+    """Return the waits that can end this one or be ended by it, and those for its correlation key's other messages."""
+    is_timer = type(wait) is Timer
+    inner = wait.owner
+    nested = list(_list_waits(inner, is_complete=is_timer))
+    parallel: list[Rival] = []
+    while (scope := inner.parent) is not None:
+        nested += [other for other in scope.waits if isinstance(other, Rival)]
+        if scope.child_count > 1:
+            can_end_all = is_timer and _is_disruptive(wait)
+            for sibling in _sample_children(scope):
+                if sibling is not inner:
+                    parallel += _list_waits(sibling, is_complete=can_end_all and sibling.element is not inner.element)
+        inner = scope
+    rivals = []
+    for other in nested:
+        if other is wait:
+            continue
+        if _ends_owner(wait) or _ends_owner(other):
+            rivals.append(other)
+        else:
+            parallel.append(other)
+    if parallel and not _is_disruptive(wait):
+        parallel = [other for other in parallel if shares_key(wait, other) or _is_disruptive(other)]
+    return rivals + parallel
+
+
+def shares_key(wait: Rival, other: Rival) -> bool:
+    """Return whether two waits are for different messages with one correlation key, which must keep their order."""
+    if type(wait) is not MessageSubscription or type(other) is not MessageSubscription:
+        return False
+    return wait.correlation_key == other.correlation_key and wait.name != other.name
+
+
+def _ends_owner(wait: Rival) -> bool:
+    return wait.element is wait.owner.element or wait.element.is_interrupting
+
+
+def _is_disruptive(wait: Rival) -> bool:
+    """Return whether a wait's token can go on to end a parallel branch, also after its process has returned."""
+    element = wait.element
+    caller = wait.owner.process_instance.parent
+    while element.index not in find_race_facts(element.process).disruptive:
+        if caller is None:
+            return False
+        element = caller.element
+        caller = caller.process_instance.parent
+    return True
+
+
+def _list_waits(top: ElementInstance, *, is_complete: bool) -> Iterator[Rival]:
+    pending = [top]
+    while pending:
+        instance = pending.pop()
+        for wait in instance.waits:
+            if isinstance(wait, Rival):
+                yield wait
+        if instance.child_count:
+            pending += instance.children if is_complete else _sample_children(instance)
+
+
+def _sample_children(scope: ElementInstance) -> list[ElementInstance]:
+    if scope.child_count <= FEW_CHILDREN:
+        return scope.children
+    return [child for group in scope.group_children().values() for child in islice(group.values(), _SAMPLED_TOKENS)]

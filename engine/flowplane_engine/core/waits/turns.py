@@ -1,0 +1,326 @@
+"""Decides whether it is the turn of a timer, message or signal, and holds it otherwise (ADR 54).
+
+Each waits for the rivals that come before it. A timer also waits for every partition that may still have something for
+a rival, however long that takes. A message waits like that only for the partition of its own correlation key.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, defaultdict
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.flow.moments import Moment
+from flowplane_engine.core.flow.race_facts import find_race_facts
+from flowplane_engine.core.records.events import Arrival, ArrivalHeld, HoldEnded, HoldReleased, TimerHeld
+from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
+from flowplane_engine.core.tables.holds import BUFFERED_RANK, LIVE_RANK, TIMER_RANK, Turn, find_turn
+from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription, Timer
+from flowplane_engine.core.waits.delayed import list_available
+from flowplane_engine.core.waits.progress import Progress
+from flowplane_engine.core.waits.rivals import Receiver, Rival, list_rivals, shares_key
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import TellProgress
+    from flowplane_engine.core.tables.instances import ElementInstance
+
+_RETRY_MS: Final = 1000
+# A hold waits for a rival's key, for a partition's number, or for this, which stands for the next retry.
+_RETRY: Final = 0
+
+
+class Turns:
+    """Knows what each hold waits for. A new leader finds that out again.
+
+    Attributes:
+        woken: the holds that the present command has affected, and should continue itself.
+        ready: the other holds that must be checked again. They are due items.
+    """
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._versions = 0
+        self._has_listeners = False
+        self.restart()
+
+    def restart(self) -> None:
+        """Forget what was known, and check every hold again."""
+        self.progress = Progress(self._tokens)
+        self.woken: OrderedDict[int, None] = OrderedDict()
+        self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
+        self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
+        self._retry_at = 0
+        self._pauses_changed_at = self._state.pauses_changed_at
+
+    def should_raise_format(self) -> bool:
+        """Return whether holds may be needed and all nodes read them. An outage would hide the latter."""
+        state = self._state
+        if state.format >= OUTAGES_FORMAT or not state.outboxes:
+            return False
+        if self._versions != len(state.processes):
+            self._versions = len(state.processes)
+            self._has_listeners |= any(find_race_facts(process).listens for process in state.latest.values())
+        may_listen = self._has_listeners or state.message_subscriptions or state.remote_subscriptions
+        return bool(may_listen) and self._tokens.can_use_format(OUTAGES_FORMAT)
+
+    def raise_format(self) -> None:
+        """Raise the data format if `should_raise_format` says so."""
+        if self.should_raise_format():
+            require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+
+    # Timers -----------------------------------------------------------------------------------------------------------
+
+    def admit_timer(self, timer: Timer) -> bool:
+        """Return whether a due timer fires now. It is held otherwise."""
+        state = self._state
+        root = timer.owner.root
+        if root.key in state.processes or not (timer.is_held or find_race_facts(root.element.process).listens):
+            return True
+        if (state.outboxes or state.holds) and self._must_wait(timer, (timer.due, TIMER_RANK, timer.key)):
+            if not timer.is_held:
+                self._tokens.emit(TimerHeld(timer.key, timer.due))
+            return False
+        backdates_timers = timer.due > state.pauses_changed_at and not self._is_released(timer)
+        self._tokens.moments[root.key] = Moment(timer.due, is_of_timer=True, backdates_timers=backdates_timers)
+        return True
+
+    def dismiss(self, key: int) -> None:
+        """Let nothing wait for a wait that has ended or stands still, and end its hold if it is a timer."""
+        hold = self._state.holds.get(key)
+        if hold is not None and hold.due:
+            self._tokens.emit(HoldEnded(key))
+        self.wake(key)
+
+    def release(self, instance: ElementInstance) -> int:
+        """Let the holds of an instance's tree go on without other partitions, and return their number."""
+        holds = self._state.holds
+        keys = [wait.key for inner in instance.root.walk() for wait in inner.waits if wait.key in holds]
+        for key in keys:
+            self._tokens.emit(HoldReleased(key))
+            self.ready[key] = None
+        return len(keys)
+
+    def has_missed_deadline(self, subscription: MessageSubscription) -> bool:
+        """Return whether a subscription only lasts because the timer that ends it is held up."""
+        scope: ElementInstance | None = subscription.owner
+        while scope is not None:
+            for wait in scope.waits:
+                is_overdue = type(wait) is Timer and wait.element.is_interrupting and self._is_overdue(wait)
+                if is_overdue and self._tokens.moments.is_late(wait.due):
+                    return True
+            scope = scope.parent
+        return False
+
+    # Messages and signals ---------------------------------------------------------------------------------------------
+
+    def admit(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> bool:
+        """Return whether a subscription gets a message or signal now. It is held otherwise."""
+        arrival = self._make_arrival(receiver, content)
+        moments = self._tokens.moments
+        moment = moments.get(receiver.owner.root.key)
+        # The steps of one tree run at one time.
+        is_busy = moment is not None and moment.time != arrival.time and moments.is_late(moment.time)
+        if (is_busy or receiver.key in self._state.holds) and self._can_hold():
+            self.hold(receiver, content)
+            return False
+        if self.is_early(receiver, arrival):
+            self._add_arrival(receiver, arrival)
+            return False
+        self.begin_moment(receiver, arrival)
+        return True
+
+    def hold(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> None:
+        """Hold a message or signal at least until the present steps are done."""
+        self._add_arrival(receiver, self._make_arrival(receiver, content))
+        self.woken[receiver.key] = None
+
+    def _add_arrival(self, receiver: Receiver, arrival: Arrival) -> None:
+        self._tokens.written_bytes += len(arrival.content.variables)
+        self._tokens.emit(ArrivalHeld(receiver.key, receiver.owner.key, arrival))
+        self.wake(receiver.key)
+
+    def is_early(self, receiver: Receiver, arrival: Arrival) -> bool:
+        """Return whether an arrival must wait. If so, its subscription is woken when that may have changed."""
+        content = arrival.content
+        # Only the partition that has chosen a message for this very subscription has made sure that it is the oldest.
+        is_oldest = isinstance(content, DeliverMessage) and content.subscription_key == receiver.key
+        return self._must_wait(receiver, find_turn(arrival), is_own_rival=not is_oldest)
+
+    def begin_moment(self, receiver: Receiver, arrival: Arrival) -> None:
+        """Let the next steps of a tree run at the time of an arrival."""
+        moments = self._tokens.moments
+        root_key = receiver.owner.root.key
+        content = arrival.content
+        moment = Moment(min(arrival.time, self._state.now))
+        if isinstance(content, DeliverMessage):
+            moment.message_key = content.message_key
+        elif isinstance(receiver, SignalSubscription):
+            moment.signal_number = content.number
+            moment.served = receiver
+        earlier = moments.get(root_key)
+        if earlier is None or earlier.time <= moment.time:
+            moments[root_key] = moment
+
+    def _make_arrival(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> Arrival:
+        # An earlier release sends no time.
+        time = content.sent_at or self._state.now
+        return Arrival(max(time, receiver.opened_at), time <= receiver.opened_at, content)
+
+    # What comes first -------------------------------------------------------------------------------------------------
+
+    def _must_wait(self, wait: Rival, turn: Turn, *, is_own_rival: bool = False) -> bool:
+        rivals = list_rivals(wait)
+        if is_own_rival:
+            rivals.append(wait)
+        if not rivals:
+            return False
+        blockers = self._find_earlier(wait, turn, rivals)
+        if not self._is_released(wait):
+            blockers = blockers or self._find_unheard(wait, turn[0], rivals)
+        if not blockers or not self._can_hold():
+            return False
+        for blocker in blockers:
+            self._blocked[blocker][wait.key] = None
+        return True
+
+    def _can_hold(self) -> bool:
+        if not self._tokens.can_use_format(OUTAGES_FORMAT):
+            return False
+        require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+        return True
+
+    def _is_released(self, wait: Rival) -> bool:
+        hold = self._state.holds.get(wait.key)
+        return hold is not None and hold.is_released
+
+    def _find_earlier(self, wait: Rival, turn: Turn, rivals: list[Rival]) -> list[int]:
+        """Return the last rival that is known to come first. Waiting for each in turn would take quadratic time."""
+        earlier = []
+        for rival in rivals:
+            its_turn = self._find_next_turn(rival, wait)
+            if its_turn is not None and its_turn < turn:
+                earlier.append((its_turn, rival.key))
+        if not earlier:
+            return []
+        _, key = max(earlier)
+        if self._is_released(wait):
+            # That rival may have begun after the release, and must not bring the wait back.
+            hold = self._state.holds.get(key)
+            if hold is None:
+                return [key, _RETRY]
+            if not hold.is_released:
+                self._tokens.emit(HoldReleased(key))
+                self.ready[key] = None
+        return [key]
+
+    def _find_next_turn(self, rival: Rival, wait: Rival) -> Turn | None:
+        state = self._state
+        if isinstance(rival, Timer):
+            return (rival.due, TIMER_RANK, rival.key) if self._is_overdue(rival) else None
+        if rival is wait:
+            return None
+        if (hold := state.holds.get(rival.key)) is not None:
+            return find_turn(hold.arrivals[0])
+        if isinstance(rival, SignalSubscription):
+            return None
+        new = self._tokens.new_subscriptions
+        may_have_buffered = rival.key in state.backlogs or (new and rival.key >= new[0].key)
+        if not may_have_buffered or (message := next(list_available(self._tokens, rival), None)) is None:
+            return None
+        if message.published_at > rival.opened_at:
+            return message.published_at, LIVE_RANK, message.key
+        if isinstance(wait, MessageSubscription) and not shares_key(wait, rival):
+            # Among buffered messages with different correlation keys, the order of the model decides.
+            return None
+        return rival.opened_at, BUFFERED_RANK, message.key
+
+    def _is_overdue(self, timer: Timer) -> bool:
+        """Return whether a timer is about to fire. With full memory it is not, and messages help instances to end."""
+        state = self._state
+        if not 0 < timer.due <= state.now or state.is_held(timer.owner):
+            return False
+        if self._tokens.budgets.memory_limits.max_growth is not None:
+            return False
+        return bool(state.outboxes) or timer.is_held or self._tokens.moments.is_late(timer.due)
+
+    def _find_unheard(self, wait: Rival, time: int, rivals: list[Rival]) -> list[int]:
+        """Ask the partitions that may still have something earlier for a rival, and return what to wait for."""
+        state = self._state
+        if not state.outboxes or not self._tokens.can_use_format(OUTAGES_FORMAT):
+            return []
+        progress = self.progress
+        is_timer = isinstance(wait, Timer)
+        # After an outage, the partitions deliver one by one. A short wait for the others restores the order.
+        needs_time = is_timer or self._tokens.moments.is_late(time)
+        blockers = []
+        for rival in rivals:
+            is_same_key = shares_key(wait, rival) or (rival is wait and isinstance(wait, MessageSubscription))
+            if isinstance(rival, Timer) or not (needs_time or is_same_key):
+                continue
+            is_patient = is_timer or is_same_key
+            for partition in self._list_sources(rival):
+                peer = progress.peers[partition]
+                is_unserved = isinstance(rival, MessageSubscription) and rival.key > peer.served_key
+                if is_unserved or (not is_same_key and peer.delivered_until < time):
+                    progress.wanted.add(partition)
+                    if is_patient:
+                        blockers = [rival.key, partition]
+                    elif not progress.is_unreachable(partition):
+                        blockers = [partition, _RETRY]
+                elif is_patient and rival.key in peer.backlogs and rival.key not in state.holds:
+                    # The next retry asks again. Asking at once would spin while the backlog stands still.
+                    blockers = [rival.key, partition]
+            if is_timer and any(it.signal.name == rival.name and it.signal.sent_at < time for it in state.signals):
+                blockers = [rival.key, _RETRY]
+        return blockers
+
+    def _list_sources(self, receiver: Receiver) -> Iterable[int]:
+        if isinstance(receiver, SignalSubscription):
+            return self._state.outboxes
+        home = self._state.find_remote_home(receiver.correlation_key)
+        return (home,) if home else ()
+
+    # Waking -----------------------------------------------------------------------------------------------------------
+
+    def wake(self, key: int) -> None:
+        """Have the holds checked again that wait for a rival which has changed."""
+        if key in self._blocked:
+            self.woken.update(self._blocked.pop(key))
+
+    def take_answer(self, sender: int, answer: TellProgress) -> None:
+        """Have the holds checked again that wait for a partition."""
+        self.progress.take_answer(sender, answer)
+        self.ready.update(self._blocked.pop(sender, {}))
+
+    def find_next(self) -> int | None:
+        """Return when a hold must be checked again."""
+        if not self._state.holds:
+            return None
+        if self.ready or self.woken:
+            return self._state.now
+        return max(self._retry_at, self._state.now)
+
+    def retry(self) -> None:
+        """Repeat the questions that may be lost, and check the holds that nothing else would wake."""
+        state = self._state
+        if not state.holds:
+            self._blocked.clear()
+            self.progress.wanted.clear()
+        elif state.now >= self._retry_at:
+            self._retry_at = state.now + _RETRY_MS
+            self.ready.update(self._blocked.pop(_RETRY, {}))
+            if self._pauses_changed_at != state.pauses_changed_at:
+                self._pauses_changed_at = state.pauses_changed_at
+                self.ready.update(dict.fromkeys(state.holds))
+            self.progress.wanted.update(partition for partition in state.outboxes if partition in self._blocked)
+        self.end_command()
+
+    def end_command(self) -> None:
+        """Send the questions, and leave the remaining checks to the due items."""
+        self.ready.update(self.woken)
+        self.woken.clear()
+        self.progress.ask_wanted()

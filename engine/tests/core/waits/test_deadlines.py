@@ -1,0 +1,298 @@
+"""An outage may delay an instance, but does not decide between its timers, messages and signals."""
+
+from random import Random
+
+import pytest
+from flowplane_engine.core.engine import CommandRejected, DueItemFailed
+from flowplane_engine.core.limits.host import StaticHost
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from tests.core.paging import Stores, page_out
+from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, limit, model, race
+from tests.languages.bpmn import build as b
+from tests.seeds import seeds
+
+AWAY = 2
+
+
+def begin(*files, partition=AWAY):
+    cluster = Outages(*files)
+    key = cluster.start(partition, {"id": KEY})
+    cluster.run(2)
+    return cluster, key
+
+
+def miss_payment(file=PAY):
+    """Publish a message in time, and let the deadline pass while the message's partition is cut off."""
+    cluster, key = begin(file)
+    cluster.cut_off = {HOME}
+    cluster.publish("A", KEY)
+    cluster.run(60)
+    return cluster, key
+
+
+@pytest.mark.parametrize("fault", ["down", "cut_off"])
+@pytest.mark.parametrize(("seconds", "end"), [(18, "shipped"), (20, "pay-late")])
+def test_the_time_of_publication_decides(fault, seconds, end):
+    cluster, _ = begin(PAY)
+    setattr(cluster, fault, {AWAY})
+    cluster.run(seconds)
+    cluster.publish("A", KEY, ttl=600)
+    cluster.run(60)
+
+    cluster.recover()
+
+    assert cluster.path[-2:] == [end, "process"]
+
+
+def test_a_message_that_is_buffered_behind_an_outage_wins_even_after_its_expiry():
+    cluster = Outages(PAY)
+    cluster.publish("A", KEY, ttl=5)
+    cluster.down = {HOME}
+    cluster.start(AWAY, {"id": KEY})
+    cluster.run(60)
+
+    cluster.recover()
+
+    assert "shipped" in cluster.path
+
+
+def test_a_late_signal_wakes_only_the_instance_that_waited_for_it():
+    cluster, _ = begin(model(b.catch("wait", GO)))
+    cluster.cut_off = {HOME}
+    cluster.do(HOME, "broadcast_signal", "go")
+    cluster.run(5)
+    later = cluster.start(AWAY)
+
+    cluster.recover()
+
+    assert cluster.path.count("process") == 1
+    assert later in cluster.leaders[AWAY].state.instances
+
+
+def test_a_late_signal_still_counts_after_a_later_one_of_its_name():
+    cluster, _ = begin(model(b.catch("one", GO), b.catch("two", GO), b.catch("three", GO)))
+    cluster.cut_off = {HOME}
+    for partition in (HOME, AWAY):
+        cluster.do(partition, "broadcast_signal", "go")
+        cluster.run(5)
+
+    cluster.recover()
+
+    assert cluster.path == ["start", "one", "two"]
+
+
+def test_one_partition_fires_an_overdue_timer_before_it_takes_a_message():
+    cluster = Outages(PAY, partitions=1)
+    cluster.start(1, {"id": KEY})
+    cluster.now += 60_000
+
+    cluster.publish("A", KEY)
+    cluster.run()
+
+    assert "pay-late" in cluster.path
+
+
+@pytest.mark.parametrize(
+    ("file", "lost"),
+    [(PAY, 3), (model(b.parallel("fork"), b.catch("a", A), ["fork", b.catch("pay-deadline", DEADLINE)]), HOME)],
+    ids=["another partition", "an independent branch"],
+)
+def test_a_timer_that_does_not_compete_with_the_lost_partition_fires_in_time(file, lost):
+    cluster, _ = begin(file)
+    cluster.down = {lost}
+
+    cluster.run(19)
+
+    assert "pay-deadline" in cluster.path
+
+
+def test_a_job_times_out_beside_a_held_timer():
+    cluster, _ = miss_payment(model(*limit(b.service_task("work")), [b.boundary("stop", "work", A), b.end()]))
+    cluster.do(AWAY, "activate_jobs", "work", 1, 1000)
+
+    cluster.run(1)
+
+    assert len(cluster.jobs("work")) == 1
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [limit(b.service_task("work")), (b.parallel("fork"), *race("work", B), ["fork", b.service_task("ask")])],
+    ids=["on the task", "beside the task"],
+)
+def test_a_job_after_a_late_message_gets_its_full_time(steps):
+    cluster, _ = miss_payment(model(b.catch("a", A), *steps))
+
+    cluster.recover()
+    cluster.run(20)
+
+    assert "work-late" not in cluster.path
+
+
+def test_a_pause_shortens_no_later_deadline():
+    cluster, _ = begin(MODELS["after a timer"])
+    cluster.do(1, "pause_process", "process")
+    cluster.run(100)
+
+    cluster.leaders[1].set_time(cluster.now)
+    cluster.leaders[1].pause_process("process", is_paused=False)
+    cluster.run(20)
+
+    assert cluster.path == ["start", "pause"]
+
+
+def test_a_loop_does_not_make_up_for_a_month():
+    cluster, _ = begin(MODELS["loop"])
+
+    cluster.now += 30 * 86_400_000
+    cluster.run()
+
+    assert cluster.path.count("idle") == 1
+
+
+def test_an_endless_outage_piles_up_no_questions():
+    cluster, _ = miss_payment()
+
+    cluster.run(600)
+
+    assert cluster.path == ["start"]
+    assert len(cluster.leaders[AWAY].state.outboxes[HOME].pending) == 1
+
+
+def test_a_question_that_a_salvage_has_discarded_is_repeated():
+    cluster, _ = begin(PAY)
+    kept = list(cluster.records[HOME])
+    cluster.wait(30)
+    cluster.carry(AWAY, HOME)
+    cluster.do(AWAY, "confirm_delivery", HOME, cluster.leaders[HOME].state.received[AWAY])
+
+    cluster.salvage(HOME, kept)
+    cluster.run(15)
+
+    assert "pay-late" in cluster.path
+
+
+def test_a_released_timer_fires_under_the_next_leader_too():
+    cluster, key = miss_payment()
+
+    cluster.do(AWAY, "release_timers", key)
+    cluster.crash(AWAY)
+    cluster.run()
+
+    assert "pay-late" in cluster.path
+
+
+def test_a_timer_that_is_not_due_cannot_be_released():
+    cluster, key = begin(PAY)
+
+    with pytest.raises(CommandRejected, match="No timer"):
+        cluster.do(AWAY, "release_timers", key)
+
+
+def test_a_direct_correlation_does_not_beat_a_held_timer():
+    cluster, _ = miss_payment()
+    (subscription,) = cluster.leaders[AWAY].state.message_subscriptions["A", KEY]
+
+    assert cluster.do(AWAY, "deliver_message", subscription, b"{}", 0) == []
+
+
+def test_a_cancellation_ends_the_hold():
+    cluster, key = miss_payment()
+
+    cluster.do(AWAY, "cancel_instance", key)
+
+    assert not cluster.leaders[AWAY].state.holds
+
+
+def test_setting_a_timer_aside_ends_its_hold():
+    cluster, _ = miss_payment()
+
+    cluster.do(AWAY, "set_aside", DueItemFailed(*cluster.leaders[AWAY].state.holds))
+
+    assert not cluster.leaders[AWAY].state.holds
+
+
+def test_a_migration_during_the_outage_keeps_the_result():
+    cluster, key = begin(PAY)
+    cluster.do(1, "deploy", [("next.bpmn", model(*limit(b.receive_task("pay", A)), b.end("sent")))])
+    cluster.run()
+    cluster.cut_off = {HOME}
+    cluster.publish("A", KEY)
+    cluster.run(60)
+
+    cluster.do(AWAY, "migrate_instance", key, cluster.leaders[AWAY].state.latest["process"].key, {})
+    cluster.recover()
+
+    assert "sent" in cluster.path
+
+
+def test_a_held_timer_stays_on_disk_until_its_partition_answers(tmp_path):
+    cluster, key = begin(PAY)
+    cluster.down = {HOME}
+    cluster.run(30)
+    with Stores(tmp_path) as stores:
+        state = stores.attach(cluster.leaders[AWAY]).state
+        page_out(state)
+        cluster.run(30)
+        assert key not in state.instances
+
+        cluster.recover()
+
+    assert "pay-late" in cluster.path
+
+
+def test_nothing_is_held_while_a_node_of_an_earlier_release_runs():
+    cluster = Outages()
+    for leader in cluster.leaders.values():
+        leader.take_over(MemoryLimits(), StaticHost(common_format=6))
+    cluster.do(1, "deploy", [("pay.bpmn", PAY)])
+    cluster.run()
+    cluster.start(AWAY, {"id": KEY})
+
+    cluster.run(30)
+
+    assert "pay-late" in cluster.path
+    assert {leader.state.format for leader in cluster.leaders.values()} == {1}
+
+
+def play(file, seed, partitions):
+    """Publish at the same times on any number of partitions. Only several of them have outages and new leaders."""
+    random = Random(seed)
+    faults = Random(seed + 1)
+    cluster = Outages(file, partitions=partitions)
+    own = faults.choice(cluster.ids)
+    signalling = faults.choice(cluster.ids)
+    for step in range(12):
+        name = random.choice(["A", "B", "go"])
+        if step == 2:
+            cluster.down = set()
+            cluster.start(own, {"id": KEY})
+        elif name == "go":
+            cluster.do(signalling, "broadcast_signal", name)
+        else:
+            cluster.publish(name, KEY, ttl=random.choice([0, 0, 10, 600]))
+        if partitions > 1 and faults.random() < 0.4:
+            cluster.crash(faults.choice(cluster.ids))
+            cluster.cut_off = set(faults.sample(cluster.ids, faults.randrange(2)))
+            cluster.down = set(faults.sample(cluster.ids, faults.randrange(2)))
+        # No deadline falls on a multiple of five seconds before its fifth round.
+        cluster.run(random.choice([5, 10]))
+    cluster.recover()
+    cluster.run(60)
+    return cluster
+
+
+@pytest.mark.parametrize("seed", seeds(60))
+@pytest.mark.parametrize("name", MODELS)
+def test_an_instance_takes_the_same_path_as_on_one_partition(name, seed):
+    expected = play(MODELS[name], seed, partitions=1).path
+
+    cluster = play(MODELS[name], seed, partitions=3)
+
+    # Independent branches have no order.
+    arrange = sorted if "fork" in expected else list
+    assert arrange(cluster.path) == arrange(expected)
+    for leader in cluster.leaders.values():
+        assert not leader.state.holds
+        assert not leader.state.kept_signals.signals
+        assert all(message.expires_at > cluster.now for message in leader.state.messages.values())
