@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import logging
 import os
 import re
@@ -17,7 +18,7 @@ from uuid import uuid4
 
 import certifi
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import NoEncryption, pkcs12
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PublicFormat, pkcs12
 from cryptography.utils import CryptographyDeprecationWarning
 
 logger = logging.getLogger(__name__)
@@ -49,6 +50,16 @@ def read_expiry(authority_file: Path) -> datetime | None:
         return x509.load_pem_x509_certificate(authority_file.read_bytes()).not_valid_after_utc
     except (OSError, ValueError):
         return None
+
+
+def list_fingerprints(certificates: str) -> list[str]:
+    """Return a name for each key in these PEM certificates. Extending a certificate does not change it."""
+    try:
+        keys = [certificate.public_key() for certificate in x509.load_pem_x509_certificates(certificates.encode())]
+    except ValueError:
+        return []
+    encoded = (key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo) for key in keys)
+    return [hashlib.sha256(key).hexdigest()[:8] for key in encoded]
 
 
 @lru_cache(maxsize=2)

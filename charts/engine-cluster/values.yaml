@@ -106,6 +106,7 @@ clusterSecret:
 sealingKeys:
   # Random keys, separated by commas, for the settings in backups. The first one seals, and all open. Name an existing
   # Secret and its entry, or give the value. With neither, the engine uses backupStore's secret key.
+  # From release 1.9, running nodes read a change.
   existingSecret: ""
   key: keys
   value: ""

@@ -23,6 +23,7 @@ from common.errors import Conflict
 from provisioning.domain.enums import OrphanKind, OrphanState, PauseReason
 from provisioning.models import Cluster, Installation, Orphan
 from provisioning.monitoring.installation import measure_authority_seconds, measure_backup_seconds
+from provisioning.monitoring.keys import report_keys
 from provisioning.services import orphans, stale_database
 from tenants.admin.base import OperatorAdmin, operator_of
 
@@ -43,6 +44,8 @@ _ADOPTION_FIELDS = (
     "pause_reason",
     "spec_generation",
 )
+
+MAX_SHOWN_NEEDS = 50
 
 
 class ClosedFilter(admin.SimpleListFilter):
@@ -181,7 +184,7 @@ def _describe_field(row: Cluster, name: str) -> tuple[str, object]:
 
 @admin.register(Installation)
 class InstallationAdmin(OperatorAdmin):
-    """Shows whether the database is stale, and which clusters and credentials are affected."""
+    """Shows the keys, whether the database is stale, and which clusters and credentials that affects."""
 
     list_display = ("__str__", "state", "own_backup", "authority", "paused_clusters", "credential_count", "sequence")
     fields = readonly_fields = (
@@ -190,6 +193,7 @@ class InstallationAdmin(OperatorAdmin):
         "paused_clusters",
         "credential_count",
         "credential_table",
+        "key_table",
         "sequence",
     )
 
@@ -206,6 +210,17 @@ class InstallationAdmin(OperatorAdmin):
         """Return how long the authority is still valid."""
         seconds = measure_authority_seconds()
         return f"Expires in {seconds / 86400:,.0f} days" if seconds > 0 else "Expired or unreadable"
+
+    @admin.display(description="keys")
+    def key_table(self, _: Installation) -> SafeString:
+        """List the keys, and what still needs the earlier ones."""
+        rows = []
+        for report in report_keys():
+            needs = report.needs[:MAX_SHOWN_NEEDS]
+            if hidden := len(report.needs) - len(needs):
+                needs.append(f"The command check_keys lists {hidden:,} more.")
+            rows.append((report.kind, report.fingerprint, report.state, _html_list(needs)))
+        return _html_table(rows, head=("key", "fingerprint", "state", "needed by"))
 
     def get_urls(self) -> list[URLPattern]:
         """Add the acknowledge URL ahead of the admin's catch-all pattern."""

@@ -230,6 +230,14 @@ class ClusterBackend(Protocol):
 
 
 @runtime_checkable
+class HasCertificates(Protocol):
+    """A backend that issues its engines' certificates."""
+
+    def read_chain(self, cluster_id: UUID) -> bytes:
+        """Return a cluster's certificate and that of its authority as PEM, or b"" if it has none."""
+
+
+@runtime_checkable
 class HasWarnings(Protocol):
     """A backend whose `changes` miss a shortage, because it is too costly to ask every node."""
 

@@ -55,6 +55,7 @@ class RestoreFault(StrEnum):
 
     BACKUP_UNUSABLE = "backup_unusable"  # the restore would fail again on any node
     STORE_UNAVAILABLE = "store_unavailable"  # this says nothing about the backup
+    KEY_MISSING = "key_missing"  # the backup works again once its master key is back
 
 
 class TaskState(StrEnum):

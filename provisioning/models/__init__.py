@@ -14,6 +14,7 @@ from provisioning.models.clusters import (
 )
 from provisioning.models.figures import ClusterReading, KeptFigures, RegionDay
 from provisioning.models.installation import Installation, Orphan
+from provisioning.models.keys import ClusterKeys
 from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenance
 from provisioning.models.moves import HAS_REMAINS, Move
 from provisioning.models.notices import Announcement
@@ -36,6 +37,7 @@ __all__ = [
     "BackupQuerySet",
     "Channel",
     "Cluster",
+    "ClusterKeys",
     "ClusterQuerySet",
     "ClusterReading",
     "FleetUpgrade",

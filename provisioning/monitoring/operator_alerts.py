@@ -56,7 +56,7 @@ from provisioning.models import (
     Region,
     Release,
 )
-from provisioning.monitoring import capacity, installation, stores
+from provisioning.monitoring import capacity, installation, keys, stores
 from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
@@ -365,6 +365,12 @@ OPERATOR_ALERTS = {
     ),
     "backup_damaged": OperatorAlert(
         "Backups damaged", Backup, lambda rows: rows.filter(state=BackupState.COMPLETED).exclude(damage="")
+    ),
+    "cluster_key": OperatorAlert(
+        "Master key missing", Cluster, keys.select_lacking_key, keys.explain_lacking_key, is_urgent=True
+    ),
+    "database_key": OperatorAlert(
+        "Key for stored secrets missing", Installation, _if(keys.is_database_key_missing), is_urgent=True
     ),
     "restore_test": OperatorAlert("Restore tests failed", Backup, _failed_restore_test),
     "move_failed": OperatorAlert(

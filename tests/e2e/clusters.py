@@ -20,6 +20,14 @@ from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.tokens import EngineClient
 
+MORE_MEMORY = """
+from billing.models import Plan
+from provisioning.models import Size
+Plan.objects.update(max_memory_mib=None)
+Size.objects.create(
+    slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
+)
+"""
 LATER_RELEASES = f"""
 from provisioning.models import Channel
 for version in ({LATER_RELEASE!r}, {BROKEN_RELEASE!r}):

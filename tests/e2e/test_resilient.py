@@ -17,6 +17,7 @@ from tests.e2e import canaries
 from tests.e2e.bills import invoice_now
 from tests.e2e.clusters import (
     LATER_RELEASES,
+    MORE_MEMORY,
     await_cleanup,
     await_replacement,
     connect,
@@ -34,14 +35,6 @@ from tests.provisioning.backends.ledger import Ledger, retried
 
 pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
-MORE_MEMORY = """
-from billing.models import Plan
-from provisioning.models import Size
-Plan.objects.update(max_memory_mib=None)
-Size.objects.create(
-    slug="resilient-768", name="More memory", nodes=3, partitions=3, replication_factor=3, memory_mib=768, disk_mib=1024
-)
-"""
 GAPS = """
 from billing.models import InstanceGap
 print(*InstanceGap.objects.values_list("resource_id", flat=True))

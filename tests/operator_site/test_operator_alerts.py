@@ -20,8 +20,17 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
-from provisioning.models import Announcement, Cluster, ClusterReading, Installation, KeptFigures, Region, Release
-from provisioning.monitoring import survey
+from provisioning.models import (
+    Announcement,
+    Cluster,
+    ClusterKeys,
+    ClusterReading,
+    Installation,
+    KeptFigures,
+    Region,
+    Release,
+)
+from provisioning.monitoring import kept, survey
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
 from tests.billing.invoice_rows import make_draft
@@ -56,6 +65,7 @@ MESSAGES = {
     "provisioning/reconciler/deadlines.py": {"deadline"},
     "provisioning/reconciler/results.py": {"stalled"},
     "provisioning/services/access.py": {"authority"},
+    "provisioning/services/stores/locked_backups.py": {"cluster_key"},
     # These answer one request to a view, of which nothing is stored.
     "provisioning/workflows/calls.py": set(),
 }
@@ -137,7 +147,9 @@ def break_rows(person):
     region = update(other.region, unreachable_since=Now(), total_memory_gib=1)
     rows |= dict.fromkeys(("unreachable", "unwatched", "full"), region)
     installation = update(Installation.objects.get_or_create(pk=1)[0], stale_since=Now())
-    rows |= dict.fromkeys(("stale", "own_backup", "authority"), installation)
+    rows |= dict.fromkeys(("stale", "own_backup", "authority", "database_key"), installation)
+    kept.keep("lacks_key", figures=True)
+    rows["cluster_key"] = ClusterKeys.objects.create(cluster=other, fingerprints=["removed"]).cluster
     rows["unverified"] = update(region, unverified_releases=["1.99.0"])
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))

@@ -102,6 +102,7 @@ def manifest_of(
     release: str = CURRENT_RELEASE,
     partitions: int = 1,
     counts: CountsAt | None = None,
+    key_id: str = "",
 ) -> bytes:
     """Return the manifest of a backup or point in the chain that began at `since`."""
     document = {
@@ -114,6 +115,7 @@ def manifest_of(
             "chain": chain_of(since),
             "since": (since - EPOCH) // MILLISECOND,
             "segments": segments,
+            "documents": [f"bucket-{key_id}", 1] if key_id else None,
             # Flowplane must keep the members that only the engine reads.
             "unknown": {"position": 3},
         },
@@ -135,6 +137,7 @@ def write_point(
     release: str = CURRENT_RELEASE,
     partitions: int = 1,
     counts: CountsAt | None = None,
+    key_id: str = "",
 ) -> str:
     """Write a restore point and its segments, and return its key. By default its chain began an hour before."""
     since = since or taken_at - timedelta(hours=1)
@@ -142,7 +145,7 @@ def write_point(
         bucket.write(segment_key(cluster_id, chain_of(since), number), b"log")
     key = point_key(cluster_id, taken_at, chain_of(since))
     content = manifest_of(
-        taken_at, since=since, segments=segments, release=release, partitions=partitions, counts=counts
+        taken_at, since=since, segments=segments, release=release, partitions=partitions, counts=counts, key_id=key_id
     )
     bucket.write(key, content)
     return key

@@ -80,7 +80,10 @@
 {{- end }}
 {{- end }}
 {{- $sealing := .Values.sealingKeys | default dict }}
-{{- if or $sealing.value $sealing.existingSecret }}
+{{- if include "engine-cluster.mountsSealingKeys" . }}
+- name: FLOWPLANE_ENGINE_SEALING_KEYS_FILE
+  value: /sealing-keys/keys
+{{- else if or $sealing.value $sealing.existingSecret }}
 - name: FLOWPLANE_ENGINE_SEALING_KEYS
   valueFrom:
     secretKeyRef:
@@ -102,6 +105,12 @@
       key: {{ $key | quote }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* "true" if there are sealing keys, and the release reads new ones while it runs. */}}
+{{- define "engine-cluster.mountsSealingKeys" -}}
+{{- $sealing := .Values.sealingKeys | default dict -}}
+{{- if and (or $sealing.value $sealing.existingSecret) (not (regexMatch "^v?1\\.[0-8]\\.[0-9]" .Values.release.version)) }}true{{ end -}}
 {{- end }}
 
 {{/* The token endpoint, if the release can use it. The pods of an earlier one stay as they are. */}}

@@ -289,7 +289,7 @@ fixed address, so the second rule opens all public addresses but those in `excep
 {{- end -}}
 {{- include "shared.validateCpuLimit" (dict "at" .at "limit" (($values.resources).limits).cpu "request" (($values.size).cpuMillis | default 200)) -}}
 {{- range $values.extraEnv -}}
-{{- if regexMatch "^FLOWPLANE_ENGINE_(DATA|DATA_EPOCH|RESTORE_FROM|REQUIRE_DATA|LISTEN|ADVERTISE|MANAGEMENT|TLS_.*|TOKEN_KEYS|AUDIENCE|MEMORY_LIMIT|VIEW_DISK|BACKUP_.*|PARTITIONS|MESSAGE_PARTITIONS|FROM_SINGLE_NODE|NODE_ID|LOG_SERVERS|LOG_ROUTES|CLUSTER_SECRET|SEALING_KEYS)$" .name -}}
+{{- if regexMatch "^FLOWPLANE_ENGINE_(DATA|DATA_EPOCH|RESTORE_FROM|REQUIRE_DATA|LISTEN|ADVERTISE|MANAGEMENT|TLS_.*|TOKEN_KEYS|AUDIENCE|MEMORY_LIMIT|VIEW_DISK|BACKUP_.*|PARTITIONS|MESSAGE_PARTITIONS|FROM_SINGLE_NODE|NODE_ID|LOG_SERVERS|LOG_ROUTES|CLUSTER_SECRET|SEALING_KEYS.*)$" .name -}}
 {{- fail (printf "%sextraEnv: the chart sets %s. Use the chart's value for it." $.at .name) -}}
 {{- end -}}
 {{- end -}}

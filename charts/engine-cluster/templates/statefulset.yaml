@@ -138,6 +138,11 @@ spec:
               mountPath: /backup-store
               readOnly: true
             {{- end }}
+            {{- if include "engine-cluster.mountsSealingKeys" . }}
+            - name: sealing-keys
+              mountPath: /sealing-keys
+              readOnly: true
+            {{- end }}
             {{- include "shared.extraVolumeMounts" . | indent 12 }}
       volumes:
         - name: tls
@@ -152,6 +157,16 @@ spec:
         - name: backup-store
           secret:
             secretName: backup-store
+            defaultMode: 288 # 0440
+        {{- end }}
+        {{- if include "engine-cluster.mountsSealingKeys" . }}
+        {{- $sealing := .Values.sealingKeys }}
+        - name: sealing-keys
+          secret:
+            secretName: {{ $sealing.existingSecret | default "sealing-keys" | quote }}
+            items:
+              - key: {{ and $sealing.existingSecret $sealing.key | default "keys" | quote }}
+                path: keys
             defaultMode: 288 # 0440
         {{- end }}
         {{- include "shared.extraVolumes" . | indent 8 }}

@@ -73,6 +73,20 @@ groups:
           concern: backup_damaged
           summary: Backups in {{ $labels.region }} are damaged.
           runbook: docs/runbook.md#a-backup-is-damaged
+      - alert: FlowplaneClusterKeyMissing
+        expr: max without (instance, pod) (flowplane_concerns{concern="cluster_key"}) > 0
+        labels: {severity: critical}
+        annotations:
+          concern: cluster_key
+          summary: Nodes or backups in {{ $labels.region }} need a master key that was removed.
+          runbook: docs/admin/keys.md#a-needed-key-is-missing
+      - alert: FlowplaneDatabaseKeyMissing
+        expr: max without (instance, pod) (flowplane_concerns{concern="database_key"}) > 0
+        labels: {severity: critical}
+        annotations:
+          concern: database_key
+          summary: Secrets in the database need a key that was removed.
+          runbook: docs/admin/keys.md#a-needed-key-is-missing
       - alert: FlowplaneHistoryLost
         expr: max without (instance, pod) (flowplane_concerns{concern="history"}) > 0
         for: 2m

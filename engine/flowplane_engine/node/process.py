@@ -45,6 +45,7 @@ from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.view_host.backup_source import BackupSource
 from flowplane_engine.node.view_host.connector_support import warn_while_off
 from flowplane_engine.node.view_host.host import ViewHost
+from flowplane_engine.node.view_host.key_rotation import KeyRotation
 from flowplane_engine.node.view_host.manual_steps import serve_manual_steps
 from flowplane_engine.node.view_host.purges import Purges
 from flowplane_engine.node.view_host.resource_use import ResourceMeter
@@ -57,7 +58,6 @@ from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.log.program import warn_if_outdated
 from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.clock import EngineClock
-from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -90,6 +90,7 @@ class NodeParts(NamedTuple):
     fence: Fence
     sharing: AccessSharing
     exchange: CellExchange | None
+    rotation: KeyRotation
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -112,7 +113,7 @@ def connect_parts(
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server, clock)
     cells = _join_cells(node, settings, versions)
-    entries = EntryStore(node, Cipher(settings.sealing_keys), folder.path)
+    entries = EntryStore(node, settings.sealing_keys.cipher, folder.path)
     interval = settings.archive_interval_seconds
     revocations = Revocations(folder.path)
     audiences = Audiences((settings.audience, *settings.earlier_audiences), revocations)
@@ -178,14 +179,17 @@ def connect_parts(
     fence = Fence(node, settings)
     archive.on_replaced = fence.ask_now
     freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
-    status = NodeStatus(node, versions, archiver, view, freeze, access)
+    rotation = KeyRotation(node, settings.sealing_keys, entries, keeper.child)
+    status = NodeStatus(node, versions, archiver, view, freeze, access, rotation)
     management = ManagementServer([*status.routes, *backups.routes, *freeze.routes, *access.routes, *node.routes])
-    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, cells)
+    return NodeParts(
+        node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, cells, rotation
+    )
 
 
 async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
     """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
-    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, exchange = parts
+    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, exchange, keys = parts
     await fence.start()
     await management.start(settings.management)
     await freeze.start()
@@ -202,6 +206,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     viewing = asyncio.create_task(view.run())
     telling = asyncio.create_task(sharing.run())
+    rotating = asyncio.create_task(keys.run())
     collecting = asyncio.create_task(collect_regularly())
     copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
@@ -216,6 +221,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
             viewing.cancel()
         releasing.cancel()
         collecting.cancel()
+        rotating.cancel()
         node.end_job_waits()
         await server.stop(GRACE_SECONDS)
         viewing.cancel()

@@ -36,6 +36,7 @@ from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.storage.layout import FIRST_CELL, Layout
 from flowplane_engine.storage.versions import Origin
 from flowplane_engine.support.exit_codes import Problem
+from flowplane_engine.support.key_ring import KeyRing, split_keys
 from flowplane_shared.aws_identity import find_identity_kind
 from flowplane_shared.proxy import Proxy
 
@@ -107,7 +108,7 @@ class Settings:
     is_new_cell: bool
     is_from_single_node: bool
     salvage: bool
-    sealing_keys: tuple[str, ...] = field(repr=False)
+    sealing_keys: KeyRing = field(repr=False, compare=False)
     is_test: bool = False
 
     @property
@@ -211,6 +212,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY, or AWS's own variables"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=parse_endpoint)
     add("backup-bucket", "NAME", f"the bucket in the backup store; {PREFIX}SEALING_KEYS seals the settings there")
+    add("sealing-keys-file", "FILE", "sealing keys that may change while the node runs; the first one seals", type=Path)
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
     add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
     add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=parse_prefix)
@@ -320,7 +322,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         is_new_cell=args.new_cell,
         is_from_single_node=args.from_single_node,
         salvage=args.salvage,
-        sealing_keys=_read_encryption_keys(environment, store, secret),
+        sealing_keys=_read_sealing_keys(parser, args.sealing_keys_file, environment, store, secret),
         is_test=args.test,
     )
 
@@ -419,7 +421,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     }
     if access_key or secret_key or find_identity_kind(environment) is None:
         needed |= {f"{PREFIX}BACKUP_ACCESS_KEY": access_key, f"{PREFIX}BACKUP_SECRET_KEY": secret_key}
-    else:
+    elif args.sealing_keys_file is None:
         # A temporary key cannot encrypt the settings.
         needed[f"{PREFIX}SEALING_KEYS"] = environment.get(f"{PREFIX}SEALING_KEYS", "").strip(", \n")
     if missing := [name for name, value in needed.items() if not value]:
@@ -437,17 +439,22 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     )
 
 
-def _read_encryption_keys(environment: Mapping[str, str], store: StoreSettings | None, secret: str) -> tuple[str, ...]:
+def _read_sealing_keys(
+    parser: _Parser, file: Path | None, environment: Mapping[str, str], store: StoreSettings | None, secret: str
+) -> KeyRing:
     """Return the configured keys, followed by the node's other secrets and the empty key as fallbacks.
 
     A node has no secret only if its settings never leave its folder.
     """
-    keys = environment.get(f"{PREFIX}SEALING_KEYS", "").replace(",", " ").split()
+    fallbacks = []
     if store:
-        keys.append(store.secret_key)
+        fallbacks.append(store.secret_key)
     if secret:
-        keys.append(secret)
-    return (*keys, "")
+        fallbacks.append(secret)
+    keys = KeyRing(file, split_keys(environment.get(f"{PREFIX}SEALING_KEYS", "")), [*fallbacks, ""])
+    if keys.is_file_unusable:
+        parser.error("--sealing-keys-file cannot be read, or holds no key")
+    return keys
 
 
 def _read_origin(parser: _Parser, args: argparse.Namespace) -> Origin | None:

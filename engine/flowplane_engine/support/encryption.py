@@ -18,11 +18,17 @@ class Cipher:
 
     Attributes:
         key_id: the id of the first key, which encrypts. All keys can decrypt.
+        key_ids: the ids of all keys.
     """
 
     def __init__(self, secrets: Sequence[str]) -> None:
+        self.replace_keys(secrets)
+
+    def replace_keys(self, secrets: Sequence[str]) -> None:
+        """Use these keys from now on."""
         self._keys = {_derive(it, b"key id")[:_ID_BYTES]: _derive(it, b"sealing key") for it in secrets}
         self.key_id = next(iter(self._keys))
+        self.key_ids = frozenset(self._keys)
 
     def encrypt(self, name: str, content: bytes) -> bytes:
         """Return a value that can be decrypted only under this name."""
@@ -37,7 +43,7 @@ class Cipher:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # noqa: PLC0415
 
         try:
-            cipher = AESGCM(self._keys[value[:_ID_BYTES]])
+            cipher = AESGCM(self._keys[key_id_of(value)])
             return cipher.decrypt(value[_ID_BYTES:_HEADER_BYTES], value[_HEADER_BYTES:], name.encode())
         except (KeyError, InvalidTag, ValueError):
             return None
@@ -45,6 +51,11 @@ class Cipher:
     def is_current(self, value: bytes) -> bool:
         """Return whether the first key has encrypted a value."""
         return value.startswith(self.key_id)
+
+
+def key_id_of(value: bytes) -> bytes:
+    """Return the id of the key that has encrypted a value. It reveals nothing about the key."""
+    return value[:_ID_BYTES]
 
 
 def _derive(secret: str, purpose: bytes) -> bytes:

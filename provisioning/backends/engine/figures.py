@@ -1,4 +1,4 @@
-"""Reads a node's figures, in any kind of region. Only numbers, a version and a known status pass."""
+"""Reads a node's figures, in any kind of region. Only numbers, a version, ids of keys and a known status pass."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Any
 
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
+from provisioning.backends.engine.stores.manifests import KEY_ID, MAX_KEY_IDS
 
 _MAX_NUMBER = 2**53
 _VERSION = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){2}")
@@ -21,6 +22,7 @@ class NodeFigures:
         memory_bytes, cpu_ms: with its log server and its view. Before release 1.7.0, only the node's own memory.
         position: the records in the log so far.
         is_log_server_outdated: releases before 1.8.0 do not report it, and all came with an outdated log server.
+        sealing_key_ids: the keys that it encrypts with or needs; None until it has read its settings.
     """
 
     status: NodeStatus
@@ -37,6 +39,7 @@ class NodeFigures:
     unaudited_changes: int | None = None
     log_server_version: str | None = None
     is_log_server_outdated: bool = False
+    sealing_key_ids: list[str] | None = None
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -55,6 +58,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             unaudited_changes=_number(body.get("unaudited_changes")),
             log_server_version=_version(body.get("log_server_version")),
             is_log_server_outdated=body.get("is_log_server_outdated") is not False,
+            sealing_key_ids=_key_ids(body.get("sealing_key_ids")),
             led_partitions=_count_led(body),
             **{name: _number(body.get(name)) for name in same},
         )
@@ -66,6 +70,12 @@ def _count_led(body: dict[str, Any]) -> int | None:
     if not {"partitions", "node_id"} <= body.keys():
         return None
     return [partition["leader"] for partition in body["partitions"]].count(body["node_id"])
+
+
+def _key_ids(value: object) -> list[str] | None:
+    if not isinstance(value, list):
+        return None
+    return list(filter(KEY_ID.fullmatch, value[:MAX_KEY_IDS]))
 
 
 def _version(value: object) -> str | None:

@@ -13,7 +13,8 @@ def digest_settings(store: BackupStore | None, others: Mapping[str, object]) -> 
     """Return a digest of the settings that a node reads only when it starts.
 
     The text is a stored format: any change to it restarts every replicated cluster. Empty settings are left out, so
-    that a release can add one. The store's key is left out because nodes read a new one while they run.
+    that a release can add one. The store's key and the sealing keys are left out because nodes read new ones while
+    they run.
     """
     settings = {name: value for name, value in others.items() if value}
     if store is not None:

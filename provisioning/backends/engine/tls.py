@@ -55,6 +55,12 @@ def load_authority(certificate_file: Path, key_file: Path) -> Authority:
             "FLOWPLANE_CA_CERT_FILE and FLOWPLANE_CA_KEY_FILE.",
             internal=repr(error),
         ) from error
+    if key.public_key() != certificate.public_key():
+        # No client would accept the certificates that this pair issues.
+        raise Permanent(
+            "The certificate authority's key does not match its certificate, so engines keep their present "
+            "certificates. Put the certificate of FLOWPLANE_CA_KEY_FILE first in FLOWPLANE_CA_CERT_FILE."
+        )
     # The loader's type also covers keys that cannot sign; a certificate never belongs to one of those.
     return Authority(certificate, key)  # type: ignore[arg-type]
 

@@ -43,6 +43,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
     EVENT,
     NAMESPACE,
     POD,
+    SECRET,
     STATEFUL_SET,
     WORKLOAD_KINDS,
     kinds_in,
@@ -54,6 +55,7 @@ from provisioning.backends.kubernetes.objects.names import (
     FORMER_STOPPED,
     REMOVING,
     RESERVED,
+    TLS,
     cell_in,
     namespace_of,
     pod_of,
@@ -133,6 +135,10 @@ class KubernetesBackend:
     def read_figures(self, cluster_id: UUID, node_id: int, cell: int = FIRST_CELL) -> NodeFigures:
         """See `ClusterBackend`. Takes one request."""
         return read_figures(self.reach_node(cluster_id, node_id, cell))
+
+    def read_chain(self, cluster_id: UUID) -> bytes:
+        """See `HasCertificates`. Takes one request."""
+        return apply.key_pair_in(self._api.get(SECRET, namespace_of(cluster_id), TLS)).chain
 
     def list_warned(self) -> set[UUID]:
         """See `HasWarnings`. Takes one request for the whole region, and another for each 500 warnings."""

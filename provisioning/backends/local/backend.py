@@ -28,6 +28,7 @@ from provisioning.backends.local.layout import ClusterFolder, NodeFolder, Region
 from provisioning.backends.local.logs import read_excerpt
 from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
+from provisioning.backends.local.sealing_keys import SEALING_KEYS_DRIFT, ensure_sealing_keys, has_outdated_keys
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.status import find_report, forget_reports
@@ -168,13 +169,14 @@ class LocalBackend:
 
     @translate_os_errors()
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """See `ClusterBackend`. The only drift in a local region is a certificate that must be reissued."""
+        """See `ClusterBackend`. In a local region, only the certificate and the sealing keys can drift."""
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             if any(map(find_running, cluster.nodes())):
                 starter = EngineStarter(desired, cluster, self._region, self._settings, fencing_token)
                 starter.renew_certificate(load_authority(self._settings.ca_cert, self._settings.ca_key))
+                ensure_sealing_keys(desired, cluster, self._settings.store)
 
     @translate_os_errors()
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -319,6 +321,10 @@ class LocalBackend:
         self._require_region()
         return read_json(self._region.region_record)
 
+    def read_chain(self, cluster_id: UUID) -> bytes:
+        """See `HasCertificates`."""
+        return KeyPairFiles(self._region.cluster(cluster_id).tls).read().chain
+
     def inventory(self) -> Iterator[FoundCluster]:
         """See `ClusterBackend`. Scans the open files of every process."""
         self._require_region()
@@ -333,8 +339,14 @@ class LocalBackend:
     def _check_as_client(
         self, observed: ObservedCluster, desired: DesiredCluster, cluster: ClusterFolder
     ) -> ObservedCluster:
-        """Add what the management socket does not show. Any start renews the certificate too."""
+        """Add what the management socket does not show. Any start renews the certificate and the keys too."""
         is_up = observed.running and all(node.responds for node in observed.nodes)
+        runs_as_desired = any(
+            node.responds and node.has_desired_data and node.release == desired.release.version
+            for node in observed.nodes
+        )
+        if runs_as_desired and has_outdated_keys(desired, cluster, self._settings.store):
+            observed = replace(observed, drift=SEALING_KEYS_DRIFT)
         if is_up and needs_renewal(KeyPairFiles(cluster.tls), desired, self._settings):
             observed = replace(observed, drift=CERTIFICATE_DRIFT)
         if not observed.available or observed.endpoint is None or observed.frozen_for:

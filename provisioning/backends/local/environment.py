@@ -8,6 +8,7 @@ from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.engine.stores.store_access import NO_KEY, profile_of
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
+from provisioning.backends.local.sealing_keys import uses_key_file
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
@@ -69,7 +70,9 @@ def build_environment(
         values |= _store_values(desired, settings.store)
         if desired.archives_log:
             values["ARCHIVE_INTERVAL"] = ARCHIVE_INTERVAL_SECONDS
-    if keys := derive_encryption_keys(desired, settings.store):
+    if uses_key_file(desired, settings.store):
+        values["SEALING_KEYS_FILE"] = cluster.sealing_keys
+    elif keys := derive_encryption_keys(desired, settings.store):
         values["SEALING_KEYS"] = keys
     prefixed = {f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}
     has_proxy = settings.proxy.host and supports(desired.release.version, Feature.OUTBOUND_PROXY)

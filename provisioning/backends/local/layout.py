@@ -145,6 +145,10 @@ class ClusterFolder:
         return self.path / "store-credentials"
 
     @property
+    def sealing_keys(self) -> Path:
+        return self.path / "sealing-keys"
+
+    @property
     def fence(self) -> Path:
         return self.locks / f"{self.cluster_id}.fence"
 

@@ -25,6 +25,7 @@ from provisioning.backends.local.lost_folders import find_lost_folders, list_use
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.ports import ClusterPorts, read_ports
 from provisioning.backends.local.record import EngineRecord, find_running, has_cell_data
+from provisioning.backends.local.sealing_keys import ensure_sealing_keys
 from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
@@ -195,6 +196,7 @@ class EngineStarter:
         _make_folder(self.cluster.path, 0o750, shared_owner)
         write_manifest(self.desired, self.cluster)
         self.renew_certificate(authority)
+        ensure_sealing_keys(self.desired, self.cluster, self.settings.store)
         copy_authorities(self.cluster.authorities)
         reservation = {**ports.to_record(), "disk_mib": self.desired.size.disk_mib}
         if read_json(self.cluster.ports) != reservation:

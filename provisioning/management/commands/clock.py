@@ -17,7 +17,7 @@ from billing.services.collecting import arrears, collection, receivables
 from billing.services.invoicing import exchange_rates, invoice_mails, invoices, vat_checks
 from billing.services.usage import backup_storage, rollup
 from common import pulse
-from provisioning.monitoring import readings, revenue, stores, survey
+from provisioning.monitoring import keys, readings, revenue, stores, survey
 from provisioning.monitoring.status import recording, static_copy
 from provisioning.reconciler import engine_access
 from provisioning.reconciler.periodic import (
@@ -39,7 +39,14 @@ from provisioning.services.notifications import alert_mails, notice_mails
 from provisioning.services.operator import draining, lost_regions
 from provisioning.services.releases import release_checks
 from provisioning.services.self_tests import runs as self_tests
-from provisioning.services.stores import backup_damage, store_cleanup, store_keys, store_sites, store_upkeep
+from provisioning.services.stores import (
+    backup_damage,
+    cluster_keys,
+    store_cleanup,
+    store_keys,
+    store_sites,
+    store_upkeep,
+)
 from provisioning.sql import is_unavailable
 from provisioning.workflows import task_mails
 from tenants import idempotency, mail
@@ -112,6 +119,8 @@ class Command(BaseCommand):
             (REVOCATIONS_EVERY_SECONDS, BackgroundTask(engine_access.deliver_due, is_due=engine_access.has_due)),
             (EXPIRIES_EVERY_SECONDS, BackgroundTask(revocations.revoke_expired, is_due=_may_revoke_expired)),
             (KEYS_EVERY_SECONDS, publish_keys),
+            (KEYS_EVERY_SECONDS, BackgroundTask(cluster_keys.check_due)),
+            (keys.INTERVAL.total_seconds(), BackgroundTask(keys.keep_database_check)),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (MOVES_EVERY_SECONDS, BackgroundTask(lost_regions.recover_due, is_due=lost_regions.has_due)),
             (MOVES_EVERY_SECONDS, BackgroundTask(remains.clear_due, is_due=remains.has_due)),

@@ -65,6 +65,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("tenants.CredentialSecret", "credential secrets", hidden=("digest",)),
     OwnedTable("tenants.Audience", ""),
     OwnedTable("provisioning.StoredFolder", "", "cluster__organization"),
+    OwnedTable("provisioning.ClusterKeys", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterReading", "", "cluster__organization"),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions"),
     OwnedTable("provisioning.TaskSubscription", "task subscriptions"),

@@ -1,4 +1,4 @@
-"""Restart clusters whose nodes were started with earlier settings of their region, a few at a time."""
+"""Restart clusters whose nodes were started with earlier settings of their region or earlier keys, a few at a time."""
 
 from __future__ import annotations
 
@@ -37,8 +37,10 @@ _HAS_STALLED = Q(
 )
 # Workers with different settings must not restart a cluster back and forth.
 _BLOCKS_RESTART = _IS_OPEN | Q(_IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)
-_IS_HEALTHY_AND_OUTDATED = [
-    {"type": ConditionType.APPLIED, "reason": SETTINGS_CHANGED},
+_HAS_OLD_SETTINGS = Q(conditions__contains=[{"type": ConditionType.APPLIED, "reason": SETTINGS_CHANGED}])
+# A finding that could not be renewed may be from before the last restart.
+_HAS_OLD_KEYS = Q(needed_keys__needs_restart=True, needed_keys__checked_at__gt=Now() - RESTART_INTERVAL / 2)
+_IS_HEALTHY = [
     {"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE},
     {"type": ConditionType.UP_TO_DATE, "status": ConditionStatus.TRUE},
 ]
@@ -48,9 +50,10 @@ def restart_outdated() -> None:
     """Begin rolling restarts. A single node keeps its settings until its next start, because it would be down."""
     outdated = Cluster.objects.named().filter(
         ~Exists(Operation.objects.filter(_BLOCKS_RESTART, cluster=OuterRef("pk"))),
+        _HAS_OLD_SETTINGS | _HAS_OLD_KEYS,
         lifecycle=Lifecycle.RUNNING,
         size__replication_factor__gt=1,
-        conditions__contains=_IS_HEALTHY_AND_OUTDATED,
+        conditions__contains=_IS_HEALTHY,
         pause_reason="",
         region__maintenance_since=None,
         region__unreachable_since=None,

@@ -39,8 +39,8 @@ def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]
         with (folder / ENTRIES_FILE).open("rb") as file:
             for changes in map(msgspec.json.Decoder(Changes).decode, file):
                 if changes.origin != origin:
+                    entries = _keep_earlier(entries, origin, changes, cipher)
                     origin = changes.origin
-                    entries = {}
                 for entry in changes.entries:
                     is_later = until is not None and entry.time > until and entry.key in entries
                     if not is_later or (entry.value and not entry.key.startswith(OFFSETS)):
@@ -50,3 +50,11 @@ def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]
     except (msgspec.MsgspecError, UnicodeError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     return [decrypt_entry(cipher, entry) for entry in entries.values() if entry.value]
+
+
+def _keep_earlier(entries: dict[str, KeyValue], origin: str, changes: Changes, cipher: Cipher) -> dict[str, KeyValue]:
+    """Return the earlier values that still count. Changes with a new key repeat all entries of the same bucket."""
+    if origin.partition("-")[0] != changes.origin.partition("-")[0]:
+        return {}
+    names = {entry.key for entry in changes.entries}
+    return {name: entry for name, entry in entries.items() if name in names and cipher.decrypt(name, entry.value)}

@@ -16,7 +16,6 @@ from flowplane_engine.protocol.erasures import Erasure
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.storage.versions import RESTORED_ERASURES
-from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.support.file_errors import read_unless_lost
 
 if TYPE_CHECKING:
@@ -46,7 +45,7 @@ class ErasureCopy:
         self._versions = versions
         self._was_active = False
         self._file = settings.data / _LOCAL_FILE
-        self._uploaded = 0
+        self._uploaded: tuple[int, bytes] | None = None
 
     def find_clean_at(self) -> int:
         """Return when the last erasure has finished, or 0."""
@@ -87,7 +86,7 @@ class ErasureCopy:
 
     async def upload_for_first_chain(self) -> None:
         """Upload at any node, because an erasure during the first backup may have found the store empty."""
-        self._uploaded = 0
+        self._uploaded = None
         await self._upload()
 
     async def _upload(self) -> None:
@@ -95,20 +94,21 @@ class ErasureCopy:
         # Until the view has taken over the erasures of a restore, the store has more of them than the file.
         if not (settings.store and self._file.exists()) or (settings.data / RESTORED_ERASURES).exists():
             return
-        changed_at = self._file.stat().st_mtime_ns
-        if changed_at == self._uploaded:
+        # Every backup needs this object, so it must follow a change of the key.
+        version = self._file.stat().st_mtime_ns, settings.sealing_keys.cipher.key_id
+        if version == self._uploaded:
             return
         erasures = _read(self._file)
         if not erasures:
             return
         folder = self._versions.make_scratch_folder()
         try:
-            encrypted = Cipher(settings.sealing_keys).encrypt(ERASURES_FILE, msgspec.json.encode(erasures))
+            encrypted = settings.sealing_keys.cipher.encrypt(ERASURES_FILE, msgspec.json.encode(erasures))
             (folder / ERASURES_FILE).write_bytes(encrypted)
             await Transfer(StoreErasures(), settings.store, str(folder), settings.layout.cell, settings.placement).run()
         finally:
             shutil.rmtree(folder, ignore_errors=True)
-        self._uploaded = changed_at
+        self._uploaded = version
         self.uploaded_ids = tuple(erasure.id for erasure in erasures if not erasure.clean_at)
 
 
@@ -134,7 +134,7 @@ def decrypt_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | 
     """Return the erasures from a store's prefix. Raises `TransferFailed` if the view could not apply them."""
     if not (settings.layout.has_log_server and (fetched / ERASURES_FILE).exists()):
         return None
-    content = Cipher(settings.sealing_keys).decrypt(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
+    content = settings.sealing_keys.cipher.decrypt(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
     is_own = settings.store is not None and settings.store.prefix == prefix
     if content is None and not (is_own and _read(settings.data / _LOCAL_FILE)):
         raise TransferFailed(Reason.ERASURES_LOCKED)

@@ -39,7 +39,6 @@ from flowplane_engine.storage.versions import (
     RESTORED_SETTINGS,
     Origin,
 )
-from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_durably, write_privately
 
@@ -73,7 +72,7 @@ _FAILURES: Final = {
     ),
     Reason.ERASURES_LOCKED: (
         Problem.BACKUP_UNUSABLE,
-        "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
+        "no sealing key opens its erasures, so erased data would come back",
     ),
     Reason.NOT_FROZEN: (Problem.BACKUP_UNUSABLE, "--prefetch needs one that is sealed for this --data-epoch"),
     Reason.FOLDER_NOT_EMPTY: (Problem.INVALID_SETTING, "a move needs an empty folder"),
@@ -334,7 +333,7 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     if not whole.cells:
         _settle_growth(replays, pagings)
-    return _Backup(manifest, replays, pagings, read_entries(folder, manifest.until, Cipher(settings.sealing_keys)))
+    return _Backup(manifest, replays, pagings, read_entries(folder, manifest.until, settings.sealing_keys.cipher))
 
 
 def _find_limits(folder: Path, whole: Manifest) -> dict[int, int]:

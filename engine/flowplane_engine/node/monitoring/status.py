@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.moves.freeze_keeper import FreezeKeeper
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.view_host.host import ViewHost
+    from flowplane_engine.node.view_host.key_rotation import KeyRotation
     from flowplane_engine.storage.versions import DataVersions
 
 _SUMMED: Final = ("position", "snapshot_position", "log_bytes")
@@ -38,7 +39,9 @@ class NodeStatus:
         view: ViewHost,
         freeze: FreezeKeeper,
         access: AccessRoutes,
+        rotation: KeyRotation,
     ) -> None:
+        self._rotation = rotation
         self._freeze = freeze
         self._access = access
         self._node = node
@@ -122,6 +125,7 @@ class NodeStatus:
             **self._view.describe(),
             **self._freeze.describe(),
             **self._access.describe(),
+            **self._rotation.describe(),
         }
 
     async def _get_usage(self, _: Query) -> HttpResponse:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from copy import copy
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.entries import LEASE, Entry, Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.key_values import Found, KeyValue, KeyValues
+from flowplane_engine.support.encryption import key_id_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,7 +27,11 @@ _BUCKET: Final = "settings"
 
 
 class Changes(NamedTuple):
-    """Encrypted entries up to a revision. `origin` names their bucket and key, and is "" without a bucket."""
+    """Encrypted entries up to a revision.
+
+    `origin` is BUCKET-KEY, followed by +KEY for each key that some entries need because the node could not open them.
+    It is "" without a bucket. The control plane reads it in manifests.
+    """
 
     origin: str
     revision: int
@@ -47,6 +53,9 @@ class EntryStore:
         self._node = node
         self._cipher = cipher
         self._failure = ""
+        self._surveying = asyncio.Lock()
+        self._surveyed = Mark()
+        self._key_ids: dict[str, bytes] = {}
 
     async def read_head(self) -> Head:
         """Return the id and the last revision of the bucket. Raises `RequestFailed`."""
@@ -56,15 +65,41 @@ class EntryStore:
         """Return what has changed since earlier `Changes`, or all if their origin differs. Raises `RequestFailed`."""
         if not (head := await self.read_head()).id:
             return Changes("", 0, [])
+        # The keys may be replaced while this waits, and the origin must name those that were used.
+        cipher = copy(self._cipher)
+        locked = sorted(await self.list_key_ids() - cipher.key_ids)
         # After a change of the key, a backup must not depend on what the old key has encrypted.
-        current = f"{head.id}-{self._cipher.key_id.hex()}"
+        current = f"{head.id}-{'+'.join(key_id.hex() for key_id in [cipher.key_id, *locked])}"
         if origin == current and revision <= head.last:
             after = revision
         else:
             after = 0
         found = await self._read_without_loss(head.id, after)
-        entries = [self._encrypt_again(entry) for entry in found.entries if entry.key != LEASE]
+        entries = [_encrypt_again(cipher, entry) for entry in found.entries if entry.key != LEASE]
         return Changes(current, max([head.last, *(entry.revision for entry in entries)]), entries)
+
+    async def list_key_ids(self) -> set[bytes]:
+        """Return the ids of the keys that have encrypted the entries. Raises `RequestFailed`."""
+        async with self._surveying:
+            found = await self._read_without_loss(self._surveyed.id, self._surveyed.revision)
+            if found.head.id != self._surveyed.id:
+                self._key_ids.clear()
+            self._key_ids |= {entry.key: key_id_of(entry.value) for entry in found.entries if entry.key != LEASE}
+            self._key_ids = {name: key_id for name, key_id in self._key_ids.items() if key_id}
+            self._surveyed = Mark(found.head.id, found.head.last)
+            return set(self._key_ids.values())
+
+    async def reencrypt(self) -> None:
+        """Store the entries that an earlier key has encrypted with the first one. Raises `RequestFailed`."""
+        async with self._writing:
+            found = await self._read_without_loss()
+            client = await self._node.connect_for_view(writes=True)
+            after = found.head.last
+            for entry in found.entries:
+                renewed = _encrypt_again(self._cipher, entry)
+                if renewed != entry:
+                    await self._bucket.put(client, entry.key, renewed.value, after, entry.time)
+                    after += 1
 
     async def purge(self) -> None:
         """Take the replaced entries off the log servers' disks. Raises `RequestFailed`."""
@@ -120,13 +155,14 @@ class EntryStore:
                 await self._bucket.put(client, name, value, after)
         return Replica()
 
-    def _encrypt_again(self, entry: KeyValue) -> KeyValue:
-        if self._cipher.is_current(entry.value):
-            return entry
-        content = self._cipher.decrypt(entry.key, entry.value)
-        if not content:
-            return entry
-        return entry._replace(value=self._cipher.encrypt(entry.key, content))
+
+def _encrypt_again(cipher: Cipher, entry: KeyValue) -> KeyValue:
+    if cipher.is_current(entry.value):
+        return entry
+    content = cipher.decrypt(entry.key, entry.value)
+    if not content:
+        return entry
+    return entry._replace(value=cipher.encrypt(entry.key, content))
 
 
 def decrypt_entry(cipher: Cipher, entry: KeyValue) -> Entry:

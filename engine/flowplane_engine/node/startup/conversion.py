@@ -26,7 +26,6 @@ from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import LogUnavailable
 from flowplane_engine.storage.log.server import PrivateLogServer
 from flowplane_engine.support.clock import EngineClock, read_wall_ms
-from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import sync, sync_tree
 
@@ -109,7 +108,7 @@ async def _drain(folder: DataFolder, versions: DataVersions, settings: Settings)
 
 async def _update_view(node: _IdleNode, versions: DataVersions, settings: Settings) -> None:
     """Run the view as a standby, which keeps the exports' journals, but neither sends nor reads its sources."""
-    entries = EntryStore(node, Cipher(settings.sealing_keys), settings.data)
+    entries = EntryStore(node, settings.sealing_keys.cipher, settings.data)
     events = EventLog(node, waits_for_archive=False)
     has_history = settings.has_view and any((await node.find_each_end()).values())
     if not has_history and not (await events.refresh()).last and not (await entries.read_head()).last:

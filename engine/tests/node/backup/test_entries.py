@@ -91,6 +91,13 @@ def test_a_time_gets_no_later_offsets_or_deletions(tmp_path):
     assert read_back(tmp_path, None, first, ("new bucket", {"files/b": b"3"})) == {"files/b": b"3"}
 
 
+def test_a_time_gets_no_later_offsets_across_a_change_of_the_key(tmp_path):
+    first = "bucket-old", {"offsets/c": b"1"}
+    second = "bucket-new", {"offsets/c": b"2"}
+
+    assert read_back(tmp_path, 1, first, second) == {"offsets/c": b"1"}
+
+
 def test_a_sealed_value_opens_only_unchanged_with_its_name_and_key():
     value = CIPHER.encrypt("name", b"password")
     assert b"password" not in value

@@ -14,9 +14,11 @@ from uuid import UUID
 
 from common.errors import Temporary
 from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.encryption import KEY_ID_BYTES
 from provisioning.backends.engine.stores.manifests import (
     DAY,
     EPOCH,
+    ERASURES_KEY,
     MAX_MANIFEST_BYTES,
     MILLISECOND,
     Counts,
@@ -142,11 +144,47 @@ class LogArchive:
 
     def find_backup_start(self, number: int) -> datetime:
         """Return when a backup's chain began, or `EPOCH` if its manifest does not say. One request."""
+        if manifest := self._find_backup(number):
+            return chain_began_at(manifest.chain) or EPOCH
+        return EPOCH
+
+    def list_backup_keys(self, number: int) -> frozenset[str]:
+        """Return the ids of the keys that a backup's settings need. One request."""
+        manifest = self._find_backup(number)
+        return manifest.key_ids if manifest else frozenset()
+
+    def list_erasure_keys(self) -> frozenset[str]:
+        """Return the ids of the keys that the erasures need, without which no backup can be restored."""
+        names = filter(ERASURES_KEY.fullmatch, self._bucket.keys(f"{self._cluster_id}/erasures/"))
+        beginnings = (self._bucket.read(name, max_bytes=KEY_ID_BYTES) for name in names)
+        return frozenset(beginning.hex() for beginning in beginnings if beginning)
+
+    def find_point_keys(self, *, not_before: datetime) -> dict[str, datetime]:
+        """Return the time of the last restore point that needs each key.
+
+        Keys change rarely, so this bisects: points between two that need the same keys are not read.
+        """
+        points = _Points(self._bucket, self._cluster_id)
+        first, last = points.first_from(not_before), points.last_before(None)
+        keys: dict[Point, frozenset[str]] = {}
+        spans = [(first, last)] if first and last else []
+        while spans:
+            start, end = spans.pop()
+            keys |= {point: self._list_point_keys(point) for point in {start, end} - keys.keys()}
+            if keys[start] != keys[end] and (middle := points.between(start, end)):
+                spans += [(start, middle), (middle, end)]
+        return {key_id: point.taken_at for point in sorted(keys) for key_id in keys[point]}
+
+    def _list_point_keys(self, point: Point) -> frozenset[str]:
+        with suppress(DamagedManifest):
+            return self._read(point)[1].key_ids
+        return frozenset()
+
+    def _find_backup(self, number: int) -> Manifest | None:
         content = self._bucket.read(f"{self._cluster_id}/1/{number}/manifest.json", max_bytes=MAX_MANIFEST_BYTES + 1)
         with suppress(DamagedManifest):
-            if manifest := parse_manifest(content or b"", of=f"backup {number}"):
-                return chain_began_at(manifest.chain) or EPOCH
-        return EPOCH
+            return parse_manifest(content or b"", of=f"backup {number}")
+        return None
 
     def _read(self, point: Point) -> tuple[bytes, Manifest]:
         name = f"the restore point of {point.taken_at:%Y-%m-%d %H:%M:%S} UTC"
@@ -181,6 +219,11 @@ class _Points:
         days = (day for day in reversed(self._days) if at is None or day <= day_of(at))
         points = (point for day in days for point in reversed(self._of_day(day)))
         return next((point for point in points if at is None or point.taken_at < at), None)
+
+    def between(self, start: Point, end: Point) -> Point | None:
+        middle = start.taken_at + (end.taken_at - start.taken_at) / 2
+        nearest = self.first_from(middle), self.last_before(middle)
+        return next((point for point in nearest if point and start < point < end), None)
 
     def _of_day(self, day: str) -> list[Point]:
         if day not in self._listed:

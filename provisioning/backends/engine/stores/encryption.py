@@ -6,10 +6,13 @@ They are derived, so a cluster whose row, folder or namespace is lost gets the s
 from __future__ import annotations
 
 import hmac
+from uuid import UUID
 
 from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredCluster
+
+KEY_ID_BYTES = 8
 
 
 def derive_encryption_keys(desired: DesiredCluster, store: BackupStore | None) -> str:
@@ -18,9 +21,14 @@ def derive_encryption_keys(desired: DesiredCluster, store: BackupStore | None) -
         return ""
     source = desired.data.source
     clusters = dict.fromkeys([desired.cluster_id, *([source.cluster_id] if source else [])])
+    return ",".join(_derive_key(key, cluster_id) for cluster_id in clusters for key in store.master_keys)
+
+
+def derive_key_id(master_key: str, cluster_id: UUID) -> str:
+    """Return the id by which a cluster's engine names the key that it gets from this master key."""
+    return hmac.digest(_derive_key(master_key, cluster_id).encode(), b"key id", "sha256")[:KEY_ID_BYTES].hex()
+
+
+def _derive_key(master_key: str, cluster_id: UUID) -> str:
     # The hashed text is a stored format: with another text, no existing backup could be decrypted.
-    return ",".join(
-        hmac.digest(key.encode(), f"sealing key of {cluster_id}".encode(), "sha256").hex()
-        for cluster_id in clusters
-        for key in store.master_keys
-    )
+    return hmac.digest(master_key.encode(), f"sealing key of {cluster_id}".encode(), "sha256").hex()

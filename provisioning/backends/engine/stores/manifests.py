@@ -40,6 +40,8 @@ POINT_KEY = re.compile(rf"[^/]+/points/({DAY.pattern})/([0-9]{{6}}\.[0-9]{{3}})_
 _SEGMENT = r"([0-9]{6})-[0-9a-f]{16}-[0-9a-f]{16}\.tar\.gz"
 SEGMENT_KEY = re.compile(rf"[^/]+/archive/({_CHAIN}(?:/index|/cell-[0-9]{{1,2}})?)/{_SEGMENT}")
 ERASURES_KEY = re.compile(r"[^/]+/erasures/sealed(?:-[0-9]{1,2})?")
+KEY_ID = re.compile(r"[0-9a-f]{16}")
+MAX_KEY_IDS = 20
 RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}")
 COUNTED = ("instances", "jobs", "timers", "subscriptions", "incidents", "processes")
 
@@ -93,6 +95,8 @@ class Manifest:
     ends: tuple[int, ...] = ()
     # With several cells, how many segments it needs of each cell. `segments` then counts those of the index.
     cell_segments: tuple[int, ...] = ()
+    # The keys that its settings are encrypted with.
+    key_ids: frozenset[str] = frozenset()
 
     @property
     def cells(self) -> int:
@@ -194,6 +198,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         since=_time(archive, "since"),
         segments=_number(archive, "segments"),
         ends=_ends(document),
+        key_ids=_key_ids(_member(document, "cells", list) if version == CELLS_FORMAT else [document]),
         cell_segments=_cell_segments(document) if version == CELLS_FORMAT else (),
         counts=tuple(
             Counts(_time(entry, "at"), *(_number(entry, name) for name in COUNTED))
@@ -210,6 +215,16 @@ def _cell_segments(document: dict[str, Any]) -> tuple[int, ...]:
     if not 1 < len(parts) <= MAX_CELLS:
         raise _Invalid("`cells` is out of range")
     return tuple(_number(_member(part, "archive", dict), "segments") for part in parts)
+
+
+def _key_ids(parts: list[Any]) -> frozenset[str]:
+    """Read the origins of the cells' settings, which have the form BUCKET-KEY or BUCKET-KEY+KEY."""
+    found: set[str] = set()
+    for part in parts:
+        match part:
+            case {"archive": {"documents": [str(origin), _]}}:
+                found.update(filter(KEY_ID.fullmatch, origin.partition("-")[2].split("+")))
+    return frozenset(sorted(found)[:MAX_KEY_IDS])
 
 
 def _ends(document: dict[str, Any]) -> tuple[int, ...]:

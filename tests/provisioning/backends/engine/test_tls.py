@@ -4,7 +4,9 @@ import subprocess
 
 import pytest
 
+from common.errors import Permanent
 from provisioning.backends.engine.tls import KeyPair, ensure_key_pair, load_authority
+from tests.provisioning.backends.conftest import make_authority
 
 
 @pytest.mark.parametrize("identifier", ["hash", "0123456789abcdef", "none"])
@@ -19,3 +21,12 @@ def test_a_certificate_is_valid_with_any_key_identifier_of_its_authority(tmp_pat
     authority = load_authority(tmp_path / "ca.pem", tmp_path / "ca.key")
     (tmp_path / "engine.pem").write_bytes(ensure_key_pair(KeyPair(b"", b""), authority, ["engine.example"]).chain)
     openssl("verify -CAfile ca.pem engine.pem")
+
+
+def test_a_key_that_does_not_match_the_first_certificate_is_refused(tmp_path):
+    make_authority(tmp_path)
+    other_key = (tmp_path / "ca.key").rename(tmp_path / "other.key")
+    make_authority(tmp_path)
+
+    with pytest.raises(Permanent, match="does not match its certificate"):
+        load_authority(tmp_path / "ca.pem", other_key)

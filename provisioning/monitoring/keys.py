@@ -1,0 +1,158 @@
+"""What still needs each of the installation's earlier keys, for the command, the operator site and the alerts."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import StrEnum
+from typing import Any
+
+from django.db.models import F, QuerySet
+
+from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
+from provisioning.domain.key_uses import KeyHolder
+from provisioning.domain.placement import format_minute
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster, ClusterKeys
+from provisioning.monitoring import kept
+from provisioning.services.stores import cluster_keys
+from tenants.tokens.fingerprints import FINGERPRINT_LENGTH, list_master_fingerprints
+from tenants.tokens.keys import signing_keys
+from tenants.tokens.secret_values import count_encrypted
+
+INTERVAL = timedelta(minutes=2)
+_KEPT_NAME = "lacks_key"
+_UNKNOWN = "unknown"
+# A key's fingerprint, and a sentence about something that needs the key.
+Need = tuple[str, str]
+
+
+class KeyState(StrEnum):
+    """What an operator may do with a key."""
+
+    CURRENT = "Current"
+    NEXT = "Next"
+    NEEDED = "Still needed"
+    UNUSED = "Not needed"
+    MISSING = "Missing"
+
+
+@dataclass(frozen=True, slots=True)
+class KeyReport:
+    """One key, and what needs it unless it is the current one."""
+
+    kind: str
+    fingerprint: str
+    state: KeyState
+    needs: list[str]
+
+
+def report_keys() -> list[KeyReport]:
+    """Return every key that is configured or needed."""
+    masters = list_master_fingerprints()
+    authorities = cluster_keys.list_authorities()
+    return [
+        *_report("Master key", masters, [*_list_encrypted(), *_list_unchecked(masters), *_list_cluster_needs(masters)]),
+        *_report("Certificate authority", authorities, [*_list_unchecked(authorities), *_list_certificates()]),
+        *_report_signing_keys(),
+    ]
+
+
+def keep_database_check() -> None:
+    """Store whether the database needs a missing key. Finding that out reads every encrypted value."""
+    kept.keep(_KEPT_NAME, any(not fingerprint for fingerprint, _ in count_encrypted()))
+
+
+def is_database_key_missing() -> bool:
+    """Return what the clock process has found. It checks at its start, when the keys may have changed."""
+    return kept.query_fresh(_KEPT_NAME, 3 * INTERVAL).filter(figures=True).exists()
+
+
+def select_lacking_key(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
+    """Select the clusters whose nodes or backups need a master key that the settings lack."""
+    lacking = ClusterKeys.objects.exclude(fingerprints__contained_by=list_master_fingerprints())
+    return rows.filter(pk__in=lacking.values("pk")).annotate(fingerprints=F("needed_keys__fingerprints"))
+
+
+def explain_lacking_key(row: Any) -> str:
+    """Name the missing keys of a cluster from `select_lacking_key`."""
+    missing = set(row.fingerprints) - set(list_master_fingerprints())
+    names = ", ".join(sorted(fingerprint or _UNKNOWN for fingerprint in missing))
+    return f"Its nodes or backups need a master key that was removed ({names}). Put it back."
+
+
+def _report(kind: str, configured: list[str], needs: Iterable[Need]) -> Iterator[KeyReport]:
+    by_key: dict[str, list[str]] = {fingerprint: [] for fingerprint in configured}
+    for fingerprint, text in needs:
+        by_key.setdefault(fingerprint, []).append(text)
+    for fingerprint, texts in by_key.items():
+        if fingerprint not in configured:
+            yield KeyReport(kind, fingerprint or _UNKNOWN, KeyState.MISSING, texts)
+        elif fingerprint == configured[0]:
+            yield KeyReport(kind, fingerprint, KeyState.CURRENT, [])
+        else:
+            yield KeyReport(kind, fingerprint, KeyState.NEEDED if texts else KeyState.UNUSED, texts)
+
+
+def _list_encrypted() -> Iterator[Need]:
+    for (fingerprint, kind), count in count_encrypted().items():
+        advice = "Run" if fingerprint else "Put the key back, and run"
+        yield fingerprint, f"Secrets of {kind} in the database: {count:,}. {advice} rotate_signing_key."
+
+
+def _list_unchecked(fingerprints: list[str]) -> Iterator[Need]:
+    checked = cluster_keys.select_attempted().exclude(checked_at=None)
+    if count := cluster_keys.select_with_data().exclude(pk__in=checked.values("pk")).count():
+        for fingerprint in fingerprints:
+            yield fingerprint, f"Clusters that the clock process has not checked with these keys yet: {count:,}."
+
+
+def _list_certificates() -> Iterator[Need]:
+    for fingerprint, cluster_id in ClusterKeys.objects.exclude(authority="").values_list("authority", "pk"):
+        yield fingerprint, f"Cluster {cluster_id}: its certificate. Flowplane reissues it by itself."
+
+
+def _report_signing_keys() -> Iterator[KeyReport]:
+    for index, key in enumerate(signing_keys()):
+        if index == 0:
+            state, needs = KeyState.CURRENT, []
+        elif key.retires_at is None:
+            state, needs = KeyState.NEXT, [f"It signs from {format_minute(key.activates_at)} on."]
+        else:
+            state, needs = KeyState.NEEDED, [f"Tokens. It retires by itself at {format_minute(key.retires_at)}."]
+        yield KeyReport("Signing key", key.kid[:FINGERPRINT_LENGTH], state, needs)
+
+
+def _list_cluster_needs(masters: list[str]) -> Iterator[Need]:
+    records = ClusterKeys.objects.exclude(fingerprints__contained_by=masters[:1])
+    for record in records.select_related("cluster").order_by("cluster__created_at"):
+        grouped = defaultdict(list)
+        for use in record.list_uses():
+            grouped[use.fingerprint, use.holder].append(use.number)
+        for (fingerprint, holder), numbers in grouped.items():
+            yield fingerprint, f"Cluster {record.pk}: {_describe_holder(record.cluster, holder, numbers)}"
+
+
+def _describe_holder(row: Cluster, holder: KeyHolder, numbers: list[int]) -> str:
+    listed = f"{holder}{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"
+    if holder == KeyHolder.BACKUP:
+        return f"{listed}. Keep the key until newer backups have replaced these."
+    if holder == KeyHolder.POINTS:
+        expires_at = EPOCH + max(numbers) * MILLISECOND + timedelta(days=row.archive_days)
+        return f"restore points. Keep the key until {format_minute(expires_at)}."
+    if holder == KeyHolder.ERASURES:
+        return f"the erasures, which all its backups need. {_advise_change(row)}"
+    return f"{listed}. {_advise_change(row)}"
+
+
+def _advise_change(row: Cluster) -> str:
+    if row.lifecycle == Lifecycle.DELETED:
+        return "Keep the key until the cluster and its backups are gone."
+    if row.lifecycle != Lifecycle.RUNNING:
+        return "Keep the key until the cluster has been resumed."
+    if supports(row.release_id, Feature.SEALING_KEY_FILE):
+        return "Running nodes change to the new key by themselves."
+    return f"Restart the cluster, because release {row.release_id} reads its keys only at its start."

@@ -1,0 +1,107 @@
+"""The steps of the manual's page "Rotating keys and passwords", on real engines under load."""
+
+import contextlib
+
+import pytest
+from cryptography.fernet import Fernet
+
+from embedded.certificates import authority_key_file
+from embedded.http_client import wait_for
+from embedded.keyring import secret_file
+from embedded.machine import running
+from provisioning import trust
+from tenants.tokens.fingerprints import fingerprint_of
+from tests.e2e.clusters import MORE_MEMORY, processes_of, running_cluster, with_size
+from tests.e2e.stack import Stack, temporary_machine
+from tests.e2e.traffic import Traffic
+from tests.provisioning.backends.conftest import make_authority
+from tests.provisioning.backends.tokens import EngineClient
+
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
+
+
+@pytest.fixture(scope="module")
+def stack():
+    """An installation of its own, because the other tests' backups would need its first keys."""
+    with temporary_machine() as machine, running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
+        yield Stack(machine, supervisor)
+
+
+@pytest.fixture(scope="module")
+def cluster(stack):
+    """Three nodes, which must serve throughout and never restart."""
+    stack.manage("owner", "shell", "-c", MORE_MEMORY)
+    customer = stack.customer()
+    with running_cluster(stack, customer, is_kept=True, **with_size("resilient")) as cluster:
+        processes = processes_of(cluster)
+        with Traffic(cluster.variables, stack.access_token(cluster.variables)) as traffic:
+            yield cluster
+        assert traffic.counts.failed == []
+        assert processes_of(cluster) == processes
+
+
+def restart(stack, **secrets):
+    with stack.without("clock", "web", "worker"):
+        for name, value in secrets.items():
+            secret_file(stack.home, name).write_text(value)
+
+
+def wait_until(check):
+    return wait_for(lambda: check() or None, seconds=240, what="The expected state", min_pause=1)
+
+
+def wait_for_record(stack, cluster, condition, *values):
+    """Ask the database, because starting `check_keys` again and again would take much longer."""
+    query = f"SELECT 1 FROM provisioning_clusterkeys WHERE cluster_id = %s AND checked_at IS NOT NULL AND {condition}"
+    with stack.superuser() as database:
+        wait_until(lambda: database.execute(query, (cluster.id, *values)).fetchone())
+
+
+def ask_view(cluster, method, path, body=None):
+    return wait_until(lambda: cluster.customer.request(method, f"{cluster.path}/view/{path}", body))
+
+
+def run_restore_test(cluster, backup):
+    customer = cluster.customer
+    return customer.wait_for_operation(wait_until(lambda: customer.request("POST", f"/backups/{backup}/drill")).json())
+
+
+def test_after_a_new_master_key_only_earlier_backups_need_the_old_one(stack, cluster):
+    old = secret_file(stack.home, "master_keys").read_text()
+    new = Fernet.generate_key().decode()
+    ask_view(cluster, "PUT", "secrets/PASSWORD", {"value": "a long password"})
+    ask_view(cluster, "POST", "erasures", {"business_key": "ann"})
+    earlier = cluster.back_up()
+    wait_until((cluster.stored / "erasures/sealed").exists)
+
+    restart(stack, master_keys=f"{old},{new}")
+    restart(stack, master_keys=f"{new},{old}")
+    stack.manage("system", "rotate_signing_key")
+    is_live = f'$[*] ? (@.fingerprint == "{fingerprint_of(old)}" && (@.holder == "node" || @.holder == "erasures"))'
+    wait_for_record(stack, cluster, "NOT uses @? %s::jsonpath", is_live)
+    assert f"{fingerprint_of(old)}: Still needed\n  Cluster {cluster.id}: backup " in stack.manage(
+        "system", "check_keys"
+    )
+    restart(stack, master_keys=new)
+
+    with running_cluster(stack, cluster.customer, from_backup=cluster.back_up(), **with_size("resilient")) as copy:
+        assert "PASSWORD" in ask_view(copy, "GET", "secrets").text
+    assert "a master key that Flowplane no longer has" in run_restore_test(cluster, earlier)["error"]["message"]
+    restart(stack, master_keys=f"{new},{old}")
+    assert run_restore_test(cluster, earlier)["state"] == "succeeded"
+
+
+def test_engines_change_to_a_new_certificate_authority(stack, cluster, tmp_path):
+    make_authority(tmp_path)
+    both = (tmp_path / "ca.pem").read_text() + stack.home.certificate.read_text()
+    new, old = trust.list_fingerprints(both)
+
+    stack.home.certificate.write_text(both)
+    authority_key_file(stack.home).write_text((tmp_path / "ca.key").read_text())
+    restart(stack)
+
+    wait_for_record(stack, cluster, "authority = %s", new)
+    wait_until(lambda: f"Certificate authority {old}: Not needed" in stack.manage("system", "check_keys"))
+    token = stack.access_token(cluster.variables)
+    with EngineClient(cluster.variables["ZEEBE_ADDRESS"], tmp_path / "ca.pem", token) as client:
+        client.deploy()

@@ -1,0 +1,200 @@
+"""Flowplane knows what still needs an earlier master key, and notices when that key is removed."""
+
+from datetime import timedelta
+
+import pytest
+from cryptography.fernet import Fernet
+from django.core.management import CommandError, call_command
+from django.db.models.functions import Now
+from django.utils import timezone
+
+from common.errors import Temporary
+from provisioning import services
+from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.stores.archive import LogArchive
+from provisioning.backends.engine.stores.encryption import derive_key_id
+from provisioning.domain.enums import BackupState
+from provisioning.models import Backup, Cluster, ClusterKeys
+from provisioning.monitoring import keys
+from provisioning.monitoring.keys import KeyState
+from provisioning.services.stores import cluster_keys
+from tenants import tokens
+from tenants.tokens.fingerprints import fingerprint_of
+from tenants.tokens.secret_values import reencrypt_all
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_bucket import manifest_of, write_point
+from tests.provisioning.helpers import create_backup, create_healthy, reconcile_until_idle
+
+NEW = Fernet.generate_key().decode()
+
+
+@pytest.fixture
+def old(settings):
+    settings.BACKUP_STORE = {"endpoint": "https://store.invalid", "region": "here", "bucket": "backups"}
+    return settings.MASTER_KEYS[0]
+
+
+@pytest.fixture
+def cluster(alice, region, old, settings):
+    """A cluster that was checked before the new key came first."""
+    row = create_healthy(alice, cluster_request())
+    check()
+    settings.MASTER_KEYS = (NEW, old)
+    reencrypt_all()
+    set_figures(region, row, sealing_key_ids=[derive_key_id(NEW, row.pk)])
+    return row
+
+
+@pytest.fixture
+def backup(alice, cluster, region, old):
+    row = create_backup(alice, cluster)
+    manifest = manifest_of(row.created_at, since=row.created_at, key_id=derive_key_id(old, cluster.pk))
+    region.store.write(f"{cluster.pk}/1/{row.number}/manifest.json", manifest)
+    return row
+
+
+def set_figures(region, cluster, **figures):
+    region.clusters[cluster.pk].nodes[0].figures = NodeFigures(NodeStatus.SERVING, **figures)
+
+
+def check():
+    ClusterKeys.objects.update(due_at=Now())
+    cluster_keys.check_due()
+
+
+def report_of(key):
+    return next(report for report in keys.report_keys() if report.fingerprint == fingerprint_of(key))
+
+
+def list_alerting():
+    return list(keys.select_lacking_key(Cluster.objects.all()))
+
+
+def test_a_key_is_not_needed_once_the_nodes_have_changed(cluster, old):
+    cluster_keys.check_due()
+
+    assert report_of(old).state is KeyState.UNUSED
+
+
+def test_a_key_counts_as_needed_while_the_store_cannot_be_asked(cluster, region, old):
+    region.faults["store"] = [Temporary("The store is down.")]
+
+    check()
+
+    assert "has not checked with these keys yet: 1" in report_of(old).needs[0]
+
+
+def test_a_suspended_cluster_keeps_its_need(cluster, old):
+    Cluster.objects.update(lifecycle="suspended")
+
+    check()
+
+    assert report_of(old).needs == [f"Cluster {cluster.pk}: node 0. Keep the key until the cluster has been resumed."]
+
+
+@pytest.mark.parametrize(("uptime_ms", "needs_restart"), [(7_200_000, True), (1000, False)])
+def test_an_earlier_release_has_the_keys_of_its_start(cluster, region, uptime_ms, needs_restart):
+    Cluster.objects.update(release="1.8.0")
+    set_figures(region, cluster)
+    check()
+    ClusterKeys.objects.update(rotated_at=Now() - timedelta(hours=1))
+    set_figures(region, cluster, uptime_ms=uptime_ms)
+
+    check()
+
+    assert ClusterKeys.objects.get().needs_restart is needs_restart
+
+
+def test_the_first_check_after_an_upgrade_restarts_nothing(cluster, region, old):
+    Cluster.objects.update(release="1.8.0")
+    ClusterKeys.objects.all().delete()
+    set_figures(region, cluster, uptime_ms=7_200_000)
+
+    check()
+
+    assert not ClusterKeys.objects.get().needs_restart
+    assert "Restart the cluster" in report_of(old).needs[0]
+
+
+def test_erasures_need_their_key(cluster, region, old):
+    region.store.write(f"{cluster.pk}/erasures/sealed-2", bytes.fromhex(derive_key_id(old, cluster.pk)) + b"content")
+
+    check()
+
+    assert "the erasures" in report_of(old).needs[0]
+
+
+@pytest.mark.parametrize(("days", "state"), [(3, KeyState.NEEDED), (1, KeyState.UNUSED)])
+def test_restore_points_need_their_key_until_they_expire(cluster, region, old, days, state):
+    time = timezone.now().replace(microsecond=0) - timedelta(days=2)
+    write_point(region.store, cluster.pk, time, since=time, key_id=derive_key_id(old, cluster.pk))
+    Cluster.objects.update(archive_days=days)
+
+    check()
+
+    assert report_of(old).state is state
+
+
+def test_a_key_between_the_first_and_the_last_restore_point_is_found(cluster, region):
+    times = [timezone.now().replace(microsecond=0) + timedelta(hours=hour) for hour in range(40)]
+    for time, letter in zip(times, "a" * 30 + "b" + "c" * 9, strict=True):
+        write_point(region.store, cluster.pk, time, since=times[0], key_id=letter * 16)
+
+    found = LogArchive(region.store, cluster.pk).find_point_keys(not_before=times[0])
+
+    assert found == {"a" * 16: times[29], "b" * 16: times[30], "c" * 16: times[39]}
+
+
+def test_deleting_the_last_backup_frees_its_key(backup, old):
+    check()
+    Backup.objects.update(state=BackupState.REMOVED)
+
+    cluster_keys.check_due()
+
+    assert report_of(old).state is KeyState.UNUSED
+
+
+def test_removing_a_needed_key_alerts_without_another_check(cluster, backup, settings, old):
+    check()
+
+    settings.MASTER_KEYS = (NEW,)
+
+    assert list_alerting() == [cluster]
+    assert f"backup {backup.number}." in report_of(old).needs[0]
+    with pytest.raises(CommandError, match="A needed key is missing"):
+        call_command("check_keys")
+
+
+def test_putting_back_a_key_that_was_never_seen_ends_the_alert(cluster, backup, settings, old):
+    ClusterKeys.objects.all().delete()
+    settings.MASTER_KEYS = (NEW,)
+    check()
+    assert list_alerting() == [cluster]
+
+    settings.MASTER_KEYS = (NEW, old)
+    cluster_keys.check_due()
+
+    assert list_alerting() == []
+
+
+def test_a_missing_key_of_the_database_alerts(cluster, settings, old):
+    tokens.ensure_signing_key()
+    settings.MASTER_KEYS = (old,)
+
+    keys.keep_database_check()
+
+    assert keys.is_database_key_missing()
+
+
+def test_a_restore_test_fails_without_the_key_of_the_settings(alice, backup, settings):
+    settings.MASTER_KEYS = (NEW,)
+
+    operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
+    reconcile_until_idle(operation.cluster)
+
+    backup.refresh_from_db()
+    assert backup.verified_at is None
+    assert "a master key that Flowplane no longer has" in backup.error_message
+    assert backup.damage == ""
+    assert Cluster.objects.get(pk=operation.cluster_id).deleted_at is not None
