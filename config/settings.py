@@ -316,6 +316,7 @@ ENGINE_IMAGE = "" if FORMER_ENGINE_IMAGE else _image
 EDGE_PORT = env.number("EDGE_PORT", 443)
 # Where Flowplane itself reaches a region's edge, if not at the address that clients use.
 INTERNAL_EDGES = env.addresses_by_region("INTERNAL_EDGES")
+EDGE_HEALTH = env.addresses_by_region("EDGE_HEALTH")
 EDGE_CHECK = env.flag("EDGE_CHECK", "off")
 # The rate limit of one process for a region's API server. A burst may be twice as large.
 REGION_REQUESTS_PER_SECOND = env.number("REGION_REQUESTS_PER_SECOND", 50)

@@ -62,6 +62,7 @@ CHROMIUM = Tool(
 )
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
 STRACE = Tool("strace", ("strace",), "watches and slows down disk writes in the tests")
+HAPROXY = Tool("/usr/sbin/haproxy", ("haproxy",), "runs the chart's edge in the tests")
 FAULT_TOOLS = (
     Tool("ip", ("iproute2",), "makes a network for the engine's fault tests"),
     # Only root has that folder on the PATH.
@@ -97,7 +98,7 @@ PURPOSES = {
     "product": Needs(tools=PDF_LIBRARIES),
     "faults": Needs(tools=(FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES)),
     "browser": Needs(tools=(CHROMIUM, *PDF_LIBRARIES)),
-    "servers": Needs(linked=WITH_GO, tools=(STRACE, *JAVA_TOOLS, *PDF_LIBRARIES)),
+    "servers": Needs(linked=WITH_GO, tools=(STRACE, HAPROXY, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "kubernetes": Needs(linked=WITH_GO),
     "release": Needs(linked=("node", "go")),
     "promises": Needs(tools=(CHROMIUM, *JAVA_TOOLS, *PDF_LIBRARIES)),

@@ -26,7 +26,7 @@ region:
 edge:
   enabled: true
   replicas: 1
-  maxConnections: 400
+  maxConnections: 3000
   memoryMiB: 128
   cpuMillis: 20
   service: {type: ClusterIP}

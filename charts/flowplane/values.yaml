@@ -156,8 +156,10 @@ edge:
   # Any image with haproxy 3.0 or later, and sleep.
   image: haproxy:3.0
   replicas: 2
-  # For each pod. Further clients wait. Raise memoryMiB with it.
-  maxConnections: 4000
+  # For each pod: eight for each of the 4,000 clusters that a region admits. Allow 32 MiB of memoryMiB for each 1,000.
+  maxConnections: 32000
+  # For each pod too. A cluster gets fewer while the pod is crowded (docs/admin/kubernetes.md).
+  maxConnectionsPerCluster: 2000
   # The DNS domain of the Kubernetes cluster's Services.
   clusterDomain: cluster.local
   service:
@@ -166,7 +168,7 @@ edge:
     annotations: {}
     loadBalancerClass: ""
     loadBalancerSourceRanges: []
-  memoryMiB: 256
+  memoryMiB: 1024
   cpuMillis: 100
   resources: {}
   annotations: {}

@@ -56,7 +56,7 @@ from provisioning.models import (
     Region,
     Release,
 )
-from provisioning.monitoring import capacity, installation, keys, stores
+from provisioning.monitoring import capacity, installation, kept, keys, stores
 from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
 from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
@@ -67,6 +67,8 @@ from tenants.models import Closure, OutgoingMail
 MAX_VERDICTS = 200
 RESTARTS_PER_HOUR = 3
 FAILURES_IN_A_ROW = 3
+EDGE_FIGURES = "edges"
+_MAX_EDGE_AGE = timedelta(minutes=3)
 _HOUR, _DAY = timedelta(hours=1), timedelta(days=1)
 
 _REGION_PATHS: dict[type[Model], str] = {
@@ -229,6 +231,11 @@ def _stuck(rows: QuerySet[Operation]) -> QuerySet[Operation]:
 def _nearly_full(rows: QuerySet[Region]) -> QuerySet[Region]:
     sums = capacity.sum_regions()
     return rows.filter(pk__in=[row.pk for row in rows if capacity.is_nearly_full(row, sums.get(row.pk, {}))])
+
+
+def _with_edge(state: str, rows: QuerySet[Region]) -> QuerySet[Region]:
+    figures = kept.query_fresh(EDGE_FIGURES, _MAX_EDGE_AGE).values_list("figures", flat=True).first() or {}
+    return rows.filter(pk__in=figures.get(state, ()), maintenance_since=None)
 
 
 def _if(is_so: Callable[[], bool]) -> Callable[[QuerySet[Any]], QuerySet[Any]]:
@@ -403,6 +410,8 @@ OPERATOR_ALERTS = {
         Region,
         lambda rows: rows.filter(pk__in=[row.pk for row in rows if not workqueue.is_watched(row.pk)]),
     ),
+    "edge_down": OperatorAlert("Edges down", Region, lambda rows: _with_edge("down", rows), is_urgent=True),
+    "edge_crowded": OperatorAlert("Edges crowded", Region, lambda rows: _with_edge("crowded", rows)),
     "full": OperatorAlert("Regions nearly full", Region, _nearly_full),
     "stale": OperatorAlert("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),
     "own_backup": OperatorAlert(

@@ -15,6 +15,8 @@ from minio import Minio
 
 from console import status_page
 from provisioning.models import Announcement, Cluster, ClusterReading, KeptFigures, Move, Region
+from provisioning.monitoring import edges
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.monitoring.status import measuring, recording
 from provisioning.monitoring.status.static_copy import StatusCopier
 from provisioning.selectors.service_notices import query_recipients
@@ -93,8 +95,19 @@ def test_only_a_connection_tells_of_an_unreachable_region(fleet, settings, refus
     settings.EDGE_CHECK = True
     assert measure() == "outage unknown"
     asked = []
-    monkeypatch.setattr(measuring, "find_client_failure", lambda address, _: asked.append(address))
-    assert (measure(), len(asked)) == ("operational unknown", measuring.PROBES_PER_REGION)
+    monkeypatch.setattr(edges, "find_client_failure", lambda address, *_: asked.append(address))
+    assert (measure(), len(asked)) == ("operational unknown", edges.PROBES_PER_REGION)
+
+
+@pytest.mark.parametrize("setting", ["INTERNAL_EDGES", "EDGE_HEALTH"])
+def test_an_edge_that_flowplane_knows_is_watched_by_default(fleet, settings, refusing_address, setting):
+    Cluster.objects.update(endpoint_grpc=refusing_address)
+    region = Cluster.objects.first().region
+    setattr(settings, setting, {region.pk: ("127.0.0.1", int(refusing_address.rpartition(":")[2]))})
+
+    edges.keep_edge_states()
+
+    assert list(OPERATOR_ALERTS["edge_down"].select(Region.objects.all())) == [region]
 
 
 def test_a_web_process_that_is_down_is_an_outage(fleet, settings, refusing_address, monkeypatch):

@@ -1,4 +1,4 @@
-"""`make bench NAME=neighbours`: how much other organizations slow one down, in the real web process.
+"""`make bench NAME=neighbours`: how much other organizations slow one down, in the web process and at the edge.
 
 Each round times the same requests alone and beside each load. It compares their means, so that one long wait counts.
 """
@@ -23,6 +23,7 @@ from http.client import HTTPConnection, HTTPResponse
 from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT, VENV
+from tools.bench.edge_neighbours import measure_edge
 from tools.bench.support.formatting import describe_machine, format_median, judge_at_most
 from tools.bench.support.pairs import ratio_of
 from tools.bench.support.web import superuser, web_process
@@ -54,11 +55,26 @@ class Tenant:
 
 
 def main() -> None:
-    """Start a database, an engine and the web process, and print a verdict for each load."""
+    """Print a verdict for each load."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5)
-    rounds = parser.parse_args().rounds
+    parser.add_argument("--only", choices=("web", "edge"))
+    arguments = parser.parse_args()
     print(describe_machine(), flush=True)
+    if arguments.only != "edge":
+        _measure_web(arguments.rounds)
+    if arguments.only != "web":
+        print("The time for a poll on a new connection through the edge, and for its probe:")
+        _print_verdict("a cluster whose workers open all the connections they can", *measure_edge(arguments.rounds))
+
+
+def _print_verdict(name: str, beside: Sequence[float], alone: Sequence[float]) -> None:
+    ratio = ratio_of(beside, alone)
+    print(f"- beside {name}: {ratio}, goal {judge_at_most(ratio.median, GOAL_RATIO, 'x')}")
+    print(f"  {format_median(beside, ' ms')} against {format_median(alone, ' ms')} alone")
+
+
+def _measure_web(rounds: int) -> None:
     bench = Testbench()
     try:
         bench.start(durable=True)
@@ -112,9 +128,7 @@ def _compare(port: int, tenants: Sequence[Tenant], rounds: int) -> None:
                 beside[name].append(_measure_milliseconds(port, calls))
     print("The time for a list of clusters, a CSV list, a read of a healthy cluster's history and a probe:")
     for name in alone:
-        ratio = ratio_of(beside[name], alone[name])
-        print(f"- beside {name}: {ratio}, goal {judge_at_most(ratio.median, GOAL_RATIO, 'x')}")
-        print(f"  {format_median(beside[name], ' ms')} against {format_median(alone[name], ' ms')} alone")
+        _print_verdict(name, beside[name], alone[name])
         print(f"  the load's responses by status: {dict(Counter(statuses[name]))}")
 
 

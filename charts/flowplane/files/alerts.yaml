@@ -87,6 +87,22 @@ groups:
           concern: database_key
           summary: Secrets in the database need a key that was removed.
           runbook: docs/admin/keys.md#a-needed-key-is-missing
+      - alert: FlowplaneEdgeDown
+        expr: max without (instance, pod) (flowplane_concerns{concern="edge_down"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          concern: edge_down
+          summary: The edge of {{ $labels.region }} takes no new connections.
+          runbook: docs/runbook.md#the-edge-is-down-or-crowded
+      - alert: FlowplaneEdgeCrowded
+        expr: max without (instance, pod) (flowplane_concerns{concern="edge_crowded"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          concern: edge_crowded
+          summary: The edge of {{ $labels.region }} is more than half full, or refuses connections beyond a cluster's share.
+          runbook: docs/runbook.md#the-edge-is-down-or-crowded
       - alert: FlowplaneHistoryLost
         expr: max without (instance, pod) (flowplane_concerns{concern="history"}) > 0
         for: 2m

@@ -91,7 +91,10 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   - {name: FLOWPLANE_ENGINE_IMAGE, value: {{ $values.region.engineImage | quote }}}
   - {name: FLOWPLANE_EDGE_PORT, value: {{ int $values.region.edgePort | quote }}}
   {{- if and ($values.edge).enabled (or $isReconciler (eq .component "web")) }}
-  - {name: FLOWPLANE_INTERNAL_EDGES, value: "{{ $values.region.slug }}=edge:{{ int $values.region.edgePort }}"}
+  - {name: FLOWPLANE_INTERNAL_EDGES, value: "{{ $values.region.slug }}=edge-internal:26501"}
+  {{- end }}
+  {{- if and ($values.edge).enabled (eq .component "clock") }}
+  - {name: FLOWPLANE_EDGE_HEALTH, value: "{{ $values.region.slug }}=edge-internal:8404"}
   {{- end }}
   {{- if or $isReconciler (eq .component "watch") }}
   - {name: FLOWPLANE_REGION_VALUES_DIR, value: {{ $folder }}/regions}

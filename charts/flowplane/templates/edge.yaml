@@ -40,8 +40,11 @@ spec:
             - {name: EDGE_PORT, value: "26500"}
             - {name: CLUSTER_DOMAIN, value: {{ $edge.clusterDomain | quote }}}
             - {name: MAX_CONNECTIONS, value: {{ int $edge.maxConnections | quote }}}
+            - {name: CLUSTER_CONNECTIONS, value: {{ int ($edge.maxConnectionsPerCluster | default 2000) | quote }}}
+            - {name: TOTAL_CONNECTIONS, value: {{ add (int $edge.maxConnections) 700 | quote }}}
           ports:
             - {name: clients, containerPort: 26500, protocol: TCP}
+            - {name: internal, containerPort: 26501, protocol: TCP}
             - {name: health, containerPort: 8404, protocol: TCP}
           lifecycle:
             preStop:
@@ -91,6 +94,18 @@ spec:
       {{- if eq $edge.service.type "NodePort" }}
       nodePort: {{ int .Values.region.edgePort }}
       {{- end }}
+---
+# No load balancer may publish these ports.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "flowplane.metadata" (dict "root" . "component" "edge" "name" "edge-internal") | nindent 2 }}
+spec:
+  selector:
+    {{- include "flowplane.selector" $this | nindent 4 }}
+  ports:
+    - {name: internal, port: 26501, targetPort: internal, protocol: TCP}
+    - {name: health, port: 8404, targetPort: health, protocol: TCP}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -106,6 +121,19 @@ spec:
   ingress:
     - ports:
         - {port: 26500, protocol: TCP}
+    - from:
+        {{- range list "web" "worker" "clock" }}
+        - {{ include "flowplane.peer" (dict "root" $ "component" .) }}
+        {{- end }}
+      ports:
+        - {port: 26501, protocol: TCP}
+    - from:
+        - {{ include "flowplane.peer" (dict "root" . "component" "clock") }}
+        {{- range .Values.networkPolicy.metricsFrom }}
+        - {{ toJson . }}
+        {{- end }}
+      ports:
+        - {port: 8404, protocol: TCP}
   egress:
     - to:
         - {{ include "flowplane.enginePeer" . }}

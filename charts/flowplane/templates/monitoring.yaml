@@ -20,6 +20,21 @@ spec:
           name: {{ .Values.secrets.existingSecret | quote }}
           key: {{ (.Values.secrets.secretKeys).metricsToken | default "metrics-token" | quote }}
 {{- end }}
+{{- if and $monitor.enabled (.Values.edge).enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  {{- include "flowplane.metadata" (dict "root" . "component" "edge" "labels" $monitor.labels) | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "flowplane.selector" (dict "root" . "component" "edge") | nindent 6 }}
+  endpoints:
+    - port: health
+      path: /metrics
+      interval: {{ $monitor.interval | default "30s" }}
+{{- end }}
 {{- if $rule.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -167,6 +167,8 @@ spec:
 {{- end }}
 {{- if (.Values.edge).enabled }}
 {{- $destinations = append $destinations (dict "name" "edge-clients" "target" (dict "peers" (list $peers.edge) "port" 26500) "from" (list "web" "worker" "clock")) }}
+{{- $destinations = append $destinations (dict "name" "edge-internal" "target" (dict "peers" (list $peers.edge) "port" 26501) "from" (list "web" "worker" "clock")) }}
+{{- $destinations = append $destinations (dict "name" "edge-health" "target" (dict "peers" (list $peers.edge) "port" 8404) "from" (list "clock")) }}
 {{- end }}
 {{- if (.Values.trial.store).enabled }}
 {{- $destinations = append $destinations (dict "name" "trial-store-clients" "target" (dict "peers" (list (get $peers "trial-store")) "port" 9000) "from" (list "web" "worker" "clock")) }}

@@ -36,12 +36,12 @@ def connect(address: str, *, authority: str, seconds: float, edge: tuple[str, in
     return connection
 
 
-def find_client_failure(address: str, authority_file: Path) -> str:
+def find_client_failure(address: str, authority_file: Path, edge: tuple[str, int] | None = None) -> str:
     """Return why clients cannot connect to an engine that reports itself healthy, or ""."""
     if not (authority := trust.read_certificates(authority_file)):
         return ""
     # One connection may reach a node that is just stopping.
-    return _try_to_connect(address, authority) and _try_to_connect(address, authority)
+    return _try_to_connect(address, authority, edge) and _try_to_connect(address, authority, edge)
 
 
 def describe_rejection(reason: str) -> str:
@@ -49,9 +49,9 @@ def describe_rejection(reason: str) -> str:
     return f"Clients reject the engine's certificate: {reason}. If this lasts, an operator must act."
 
 
-def _try_to_connect(address: str, authority: str) -> str:
+def _try_to_connect(address: str, authority: str, edge: tuple[str, int] | None) -> str:
     try:
-        connect(address, authority=authority, seconds=_CHECK_SECONDS).close()
+        connect(address, authority=authority, seconds=_CHECK_SECONDS, edge=edge).close()
     except ssl.SSLCertVerificationError as error:
         return describe_rejection(error.verify_message.rstrip("."))
     except (OSError, HTTPError):

@@ -17,7 +17,7 @@ from billing.services.collecting import arrears, collection, receivables
 from billing.services.invoicing import exchange_rates, invoice_mails, invoices, vat_checks
 from billing.services.usage import backup_storage, rollup
 from common import pulse
-from provisioning.monitoring import keys, readings, revenue, stores, survey
+from provisioning.monitoring import edges, keys, readings, revenue, stores, survey
 from provisioning.monitoring.status import recording, static_copy
 from provisioning.reconciler import engine_access
 from provisioning.reconciler.periodic import (
@@ -157,6 +157,7 @@ class Command(BaseCommand):
             (PAYMENTS_EVERY_SECONDS, BackgroundTask(_collect_payments, is_due=are_payments_due)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(survey.keep_survey)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(readings.read_due)),
+            (survey.INTERVAL.total_seconds(), BackgroundTask(edges.keep_edge_states)),
             (LOGS_EVERY_SECONDS, BackgroundTask(readings.read_requested, is_due=readings.has_requests)),
             (STATUS_EVERY_SECONDS, BackgroundTask(recording.record_status, is_due=recording.is_due)),
             (STATUS_COPY_EVERY_SECONDS, BackgroundTask(static_copy.StatusCopier())),

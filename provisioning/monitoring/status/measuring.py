@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
@@ -14,20 +13,19 @@ from urllib.parse import urlsplit
 
 import urllib3
 from django.conf import settings
-from django.db.models import Count, F, OuterRef, Q, Subquery, Window
-from django.db.models.functions import Now, Random, RowNumber
+from django.db.models import Count, F, OuterRef, Q, Subquery
+from django.db.models.functions import Now
 
-from provisioning import conditions, trust
-from provisioning.backends.engine.endpoint import find_client_failure
+from provisioning import conditions
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.enums import BackupState, ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, Region
+from provisioning.monitoring.edges import probe_edges
 from provisioning.monitoring.operator_alerts import IS_UNMANAGEABLE, expected_to_serve
 
 MAX_AGE = timedelta(minutes=5)
 # Shares of a region's clusters. A team that breaks its own cluster must not mark a large region.
 DEGRADED_SHARE, OUTAGE_SHARE = 0.05, 0.5
-PROBES_PER_REGION = 3
 # The pause before each request. A web process that is only starting is no outage.
 WEB_PAUSES_SECONDS = (0, 3, 7)
 
@@ -78,7 +76,7 @@ def _ask_web(path: str, expected: bytes) -> ServiceHealth:
 
 def measure_regions(now: datetime) -> list[StatusComponent]:
     """Judge the regions that are open or in use, and not reserved. At most three statements."""
-    counts, probes, found = _count_clusters(), _probe_edges(), []
+    counts, probes, found = _count_clusters(), probe_edges(), []
     for region in Region.objects.filter(Q(is_open=True) | Q(cluster_count__gt=0), reserved_for=[]).order_by(
         "name", "pk"
     ):
@@ -148,20 +146,3 @@ def _count_clusters() -> dict[str, Any]:
         )
     )
     return {row["region"]: row for row in counted}
-
-
-def _probe_edges() -> dict[str, list[bool]]:
-    """Return whether clients can connect to a few clusters of each region. No watch reports a broken edge."""
-    if not (settings.EDGE_CHECK and trust.read_certificates(settings.CA_CERT_FILE)):
-        return {}
-    rows = expected_to_serve(Cluster.objects.named()).exclude(
-        _is_available(ConditionStatus.FALSE) | Q(endpoint_grpc="")
-    )
-    numbered = rows.annotate(place=Window(RowNumber(), partition_by="region", order_by=Random()))
-    sample = list(numbered.filter(place__lte=PROBES_PER_REGION).values_list("region", "endpoint_grpc"))
-    found = defaultdict(list)
-    with ThreadPoolExecutor(12) as threads:
-        failures = threads.map(lambda pair: find_client_failure(pair[1], settings.CA_CERT_FILE), sample)
-        for (region_id, _), failure in zip(sample, failures, strict=True):
-            found[region_id].append(not failure)
-    return found

@@ -32,6 +32,8 @@ spec:
             - {name: EDGE_PORT, value: "8443"}
             - {name: CLUSTER_DOMAIN, value: cluster.local}
             - {name: MAX_CONNECTIONS, value: "2000"}
+            - {name: CLUSTER_CONNECTIONS, value: "2000"}
+            - {name: TOTAL_CONNECTIONS, value: "2700"}
           ports: [{name: tls, containerPort: 8443}, {name: health, containerPort: 8404}]
           startupProbe: {httpGet: {path: /, port: health}, periodSeconds: 1, failureThreshold: 300}
           resources: {requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 128Mi}}

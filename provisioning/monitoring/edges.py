@@ -1,0 +1,81 @@
+"""Watches the regions' edges, through which all clients connect. No watch of a region reports a broken one."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+import urllib3
+from django.conf import settings
+from django.db.models import Window
+from django.db.models.functions import Random, RowNumber
+
+from provisioning import trust
+from provisioning.backends.engine.endpoint import find_client_failure
+from provisioning.domain.enums import ConditionStatus, ConditionType
+from provisioning.models import Cluster
+from provisioning.monitoring import kept
+from provisioning.monitoring.operator_alerts import EDGE_FIGURES, expected_to_serve
+
+PROBES_PER_REGION = 3
+# Clusters' shares shrink as an edge fills, and are down to their minimum at three quarters.
+CROWDED_SHARE = 0.5
+FULL_SHARE = 0.98
+_TIMEOUT_SECONDS = 3.0
+_UNAVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.FALSE}]
+
+
+class EdgeLoad(NamedTuple):
+    """One pod's share of its connections in use, and how many it has refused in about five minutes."""
+
+    used_share: float
+    refused: int
+
+
+def keep_edge_states() -> None:
+    """Store which regions' edges are down or crowded."""
+    down = {region for region, connected in probe_edges().items() if not any(connected)}
+    crowded = set()
+    for region, address in settings.EDGE_HEALTH.items():
+        load = _read_load(*address)
+        if load is None or load.used_share >= FULL_SHARE:
+            down.add(region)
+        elif load.refused or load.used_share > CROWDED_SHARE:
+            crowded.add(region)
+    kept.keep(EDGE_FIGURES, {"down": sorted(down), "crowded": sorted(crowded)})
+
+
+def probe_edges() -> dict[str, list[bool]]:
+    """Return whether connections reach a few clusters of each region whose edge this process can reach."""
+    if not ((settings.EDGE_CHECK or settings.INTERNAL_EDGES) and trust.read_certificates(settings.CA_CERT_FILE)):
+        return {}
+    rows = (
+        expected_to_serve(Cluster.objects.named()).exclude(conditions__contains=_UNAVAILABLE).exclude(endpoint_grpc="")
+    )
+    if not settings.EDGE_CHECK:
+        rows = rows.filter(region__in=list(settings.INTERNAL_EDGES))
+    numbered = rows.annotate(place=Window(RowNumber(), partition_by="region", order_by=Random()))
+    sample = list(numbered.filter(place__lte=PROBES_PER_REGION).values_list("region", "endpoint_grpc"))
+    found = defaultdict(list)
+    with ThreadPoolExecutor(12) as threads:
+        results = threads.map(lambda pair: _can_connect(*pair), sample)
+        for (region_id, _), can_connect in zip(sample, results, strict=True):
+            found[region_id].append(can_connect)
+    return found
+
+
+def _can_connect(region_id: str, address: str) -> bool:
+    # The clients' own address is the better test, because it includes their DNS and load balancer.
+    edge = None if settings.EDGE_CHECK else settings.INTERNAL_EDGES[region_id]
+    return not find_client_failure(address, settings.CA_CERT_FILE, edge)
+
+
+def _read_load(host: str, port: int) -> EdgeLoad | None:
+    """Ask whichever pod answers. A load balancer spreads the clients evenly, so one pod stands for all."""
+    try:
+        with urllib3.HTTPConnectionPool(host, port, timeout=_TIMEOUT_SECONDS, retries=1) as pool:
+            figures = pool.request("GET", "/", redirect=False).json()
+        return EdgeLoad(figures["connections"] / figures["limit"], int(figures["refused"]))
+    except (urllib3.exceptions.HTTPError, ValueError, LookupError, TypeError, ZeroDivisionError):
+        return None

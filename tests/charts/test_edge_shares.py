@@ -1,0 +1,115 @@
+"""The chart's configuration in a real HAProxy: no cluster's clients can take the edge from others or its probes."""
+
+import json
+import socketserver
+import ssl
+import threading
+from contextlib import ExitStack, suppress
+from uuid import uuid4
+
+import pytest
+
+from embedded.http_client import wait_for
+from provisioning.backends.engine import tls
+from provisioning.models import KeptFigures
+from provisioning.monitoring import edges
+from tests.provisioning.backends.conftest import make_authority
+from tools.edge import DOMAIN, LOOPBACK, running_edge
+
+pytestmark = pytest.mark.servers
+
+CLUSTERS = [uuid4() for _ in range(14)]
+GREEDY = CLUSTERS[0]
+LIMIT, CLUSTER_LIMIT = 160, 50
+
+
+@pytest.fixture
+def engine_port(tmp_path):
+    """The edge decrypts nothing, so any server that keeps TLS connections open will do."""
+    make_authority(tmp_path)
+    authority = tls.load_authority(tmp_path / "ca.pem", tmp_path / "ca.key")
+    pair = tls.ensure_key_pair(tls.KeyPair(b"", b""), authority, [f"*.{DOMAIN}"])
+    (tmp_path / "pair.pem").write_bytes(pair.key + pair.chain)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "pair.pem")
+
+    class Idle(socketserver.BaseRequestHandler):
+        def handle(self):
+            with suppress(OSError), context.wrap_socket(self.request, server_side=True) as connection:
+                connection.recv(1)
+
+    with socketserver.ThreadingTCPServer((LOOPBACK, 0), Idle) as server:
+        threading.Thread(target=server.serve_forever).start()
+        yield server.server_address[1]
+        server.shutdown()
+
+
+@pytest.fixture
+def edge(tmp_path, engine_port):
+    engines = dict.fromkeys(CLUSTERS, LOOPBACK)
+    with running_edge(tmp_path, engines, engine_port, limit=LIMIT, cluster_limit=CLUSTER_LIMIT) as edge:
+        yield edge
+
+
+@pytest.fixture
+def held():
+    with ExitStack() as connections:
+        yield connections
+
+
+def wait_until(check):
+    wait_for(lambda: check() or None, seconds=60, what="The edge")
+
+
+def open_all(edge, held, cluster_id):
+    """Connect until the edge refuses, and return how often it did not."""
+    before = json.loads(edge.read())["connections"]
+    count = 0
+    with suppress(ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionError):
+        while count <= LIMIT:
+            held.enter_context(edge.connect(cluster_id))
+            count += 1
+    wait_until(lambda: json.loads(edge.read())["connections"] == before + count)
+    return count
+
+
+def test_each_greedy_cluster_leaves_room_for_the_next(edge, held):
+    counts = [open_all(edge, held, cluster_id) for cluster_id in CLUSTERS[:6]]
+
+    assert counts == [CLUSTER_LIMIT, 35, 17, 10, 10, 10]
+
+
+def test_closed_connections_give_the_share_back(edge, held):
+    open_all(edge, held, GREEDY)
+
+    held.close()
+
+    wait_until(lambda: json.loads(edge.read())["connections"] == 0)
+    assert open_all(edge, held, GREEDY) == CLUSTER_LIMIT
+
+
+def test_a_full_edge_answers_its_probes_and_flowplane(edge, held):
+    for cluster_id in CLUSTERS:
+        open_all(edge, held, cluster_id)
+
+    held.enter_context(edge.connect(GREEDY, edge.internal))
+
+    assert json.loads(edge.read())["connections"] == LIMIT + 1
+
+
+def test_a_refusal_is_counted_and_names_its_cluster(edge, held, tmp_path):
+    open_all(edge, held, GREEDY)
+
+    assert 'haproxy_backend_sessions_total{proxy="refused"} 1\n' in edge.read("/metrics")
+    wait_until(lambda: f"cluster={GREEDY}" in (tmp_path / "edge.log").read_text())
+
+
+@pytest.mark.parametrize(("greedy", "down", "crowded"), [(0, [], []), (1, [], ["north"]), (14, ["north"], [])])
+def test_the_clock_process_reads_the_load(db, settings, edge, held, greedy, down, crowded):
+    settings.EDGE_HEALTH = {"north": (LOOPBACK, edge.health)}
+    for cluster_id in CLUSTERS[:greedy]:
+        open_all(edge, held, cluster_id)
+
+    edges.keep_edge_states()
+
+    assert KeptFigures.objects.get(name="edges").figures == {"down": down, "crowded": crowded}
