@@ -24,9 +24,10 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
+  # A patch annotates a pod, which makes its kubelet pass on new token keys at once.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, watch, delete]
+    verbs: [list, watch, patch, delete]
   # A deletion report names the volumes that outlast their claims. A self-test patches its own volume's reclaim policy.
   # You can omit "patch". A StorageClass with reclaimPolicy Retain then keeps that volume.
   - apiGroups: [""]

@@ -43,7 +43,7 @@ def rotate_signing_key(*, revoke_old: bool = False) -> SigningKey:
     """Publish a new key that signs after `ACTIVATION_DELAY`. Older keys retire after their last token expires.
 
     Use `revoke_old` for compromised keys: the new key signs immediately and all others are unpublished. The API rejects
-    their tokens immediately, and an engine does so from its next start. Needs the system role.
+    their tokens immediately, and an engine does so within seconds. Needs the system role.
     """
     ensure_signing_key()
     _serialize_key_changes()
@@ -56,6 +56,11 @@ def rotate_signing_key(*, revoke_old: bool = False) -> SigningKey:
         last_token_expires = key.activates_at + timedelta(seconds=settings.TOKEN_LIFETIME_SECONDS)
         others.filter(retires_at=None).update(retires_at=last_token_expires + RETIREMENT_SLACK)
     return key
+
+
+def has_new_signing_key(*, seconds: float) -> bool:
+    """Return whether a key was created in the last seconds. One query."""
+    return SigningKey.objects.filter(created_at__range=(Now() - timedelta(seconds=seconds), Now())).exists()
 
 
 def public_jwks() -> dict[str, Any]:

@@ -21,9 +21,10 @@ rules:
   - apiGroups: [""]
     resources: [resourcequotas, limitranges]
     verbs: [list, create, patch, update, delete]
+  # A patch annotates a pod, which makes its kubelet pass on new token keys at once.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list, delete]
+    verbs: [list, patch, delete]
   # A deletion report names the volumes that outlast their claims. A self-test patches its own volume's reclaim policy.
   - apiGroups: [""]
     resources: [persistentvolumes]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import gzip
 import json
+import logging
 import math
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -12,9 +13,18 @@ from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
+from common.errors import Permanent
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.errors import ObjectChanged, ObjectMissing
-from provisioning.backends.kubernetes.objects.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, meta, name_in
+from provisioning.backends.kubernetes.objects.kinds import (
+    CONFIG_MAP,
+    NAMESPACE,
+    POD,
+    Object,
+    annotations_in,
+    meta,
+    name_in,
+)
 from provisioning.backends.kubernetes.objects.names import (
     COMPONENT,
     KEYS_DIGEST,
@@ -27,6 +37,8 @@ from provisioning.backends.kubernetes.objects.names import (
     TOKEN_KEYS,
 )
 from provisioning.errors import RegionUnreachable
+
+logger = logging.getLogger(__name__)
 
 # etcd limits an object to 1.5 MB, and a ConfigMap is limited to 1 MiB.
 MAX_PART_BYTES = 900_000
@@ -87,7 +99,8 @@ class TokenKeys:
         """Update every outdated copy of the keys.
 
         Takes one request if the keys are unchanged. The clusters' copies are compared every five minutes, and on every
-        call for a minute after a change. That adds one request per 2,000 clusters and one per outdated copy.
+        call for a minute after a change. That adds one request per 2,000 clusters, two per outdated copy, and one
+        per pod with such a copy.
         """
         document = json.dumps(jwks, sort_keys=True)
         digest, now = digest_of(document), self._clock()
@@ -105,11 +118,29 @@ class TokenKeys:
     def _update_clusters(self, document: str, digest: str) -> None:
         change = {"metadata": {"annotations": {KEYS_DIGEST: digest}}, "data": {"certs": document}}
         selector = f"{MANAGED_SELECTOR},{COMPONENT}={TOKEN_KEYS}"
+        may_annotate = True
         for config_map in self._api.find(CONFIG_MAP, selector=selector, is_metadata_only=True).items:
             if annotations_in(config_map).get(KEYS_DIGEST) != digest and not meta(config_map).get("deletionTimestamp"):
                 # The cluster may have just been deleted.
                 with suppress(ObjectMissing):
-                    self._api.merge(CONFIG_MAP, str(meta(config_map)["namespace"]), name_in(config_map), change)
+                    namespace = str(meta(config_map)["namespace"])
+                    self._api.merge(CONFIG_MAP, namespace, name_in(config_map), change)
+                    may_annotate = may_annotate and self._annotate_pods(namespace, digest)
+
+    def _annotate_pods(self, namespace: str, digest: str) -> bool:
+        """Make the kubelets renew these pods' files now, and not within 90 s. Return False if that is not allowed.
+
+        The keys cannot be sent to the management port, because whoever reaches that port could then add their own.
+        """
+        change = {"metadata": {"annotations": {KEYS_DIGEST: digest}}}
+        try:
+            for pod in self._api.find(POD, namespace, selector=f"{COMPONENT}=engine", is_metadata_only=True).items:
+                with suppress(ObjectMissing):
+                    self._api.merge(POD, namespace, name_in(pod), change)
+        except Permanent as error:
+            logger.warning("new token keys take up to 90 s to reach the pods: %s", error.message)
+            return False
+        return True
 
 
 def write_region_record(api: Api, record: Mapping[str, Any]) -> None:

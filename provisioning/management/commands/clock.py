@@ -54,6 +54,7 @@ from tenants import services as tenancy
 from tenants.db_time import database_now
 from tenants.services import retention, revocations
 from tenants.services.webhooks import delivery as webhooks
+from tenants.tokens.keys import has_new_signing_key
 
 logger = logging.getLogger(__name__)
 
@@ -63,6 +64,7 @@ WEBHOOKS_EVERY_SECONDS = 2.0
 MOVES_EVERY_SECONDS = 5.0
 REVOCATIONS_EVERY_SECONDS = 3.0
 EXPIRIES_EVERY_SECONDS = 20.0
+TOKEN_KEYS_EVERY_SECONDS = 2.0
 KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
@@ -119,6 +121,7 @@ class Command(BaseCommand):
             (REVOCATIONS_EVERY_SECONDS, BackgroundTask(engine_access.deliver_due, is_due=engine_access.has_due)),
             (EXPIRIES_EVERY_SECONDS, BackgroundTask(revocations.revoke_expired, is_due=_may_revoke_expired)),
             (KEYS_EVERY_SECONDS, publish_keys),
+            (TOKEN_KEYS_EVERY_SECONDS, _publish_new_keys),
             (KEYS_EVERY_SECONDS, BackgroundTask(cluster_keys.check_due)),
             (keys.INTERVAL.total_seconds(), BackgroundTask(keys.keep_database_check)),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
@@ -202,6 +205,12 @@ class BackgroundTask:
             _run_task(self._task)
         finally:
             connection.close()
+
+
+def _publish_new_keys() -> None:
+    """After a withdrawal, engines refuse every new token until they have the new key."""
+    if has_new_signing_key(seconds=KEYS_EVERY_SECONDS):
+        publish_keys()
 
 
 def are_invoices_due() -> bool:

@@ -547,7 +547,16 @@ def test_token_keys_are_published_immediately_and_again_after_a_revert(tmp_path:
             server.requests.clear()
             keys.publish({"keys": ["b"]})
             written = [request.path.split("?")[0] for request in server.requests if request.method == "PATCH"]
-            assert [path.split("/")[-3] for path in written] == ["flowplane-system", "fp-1"]
+            targets = [tuple(path.split("/")[-3:-1]) for path in written]
+            assert targets == [("flowplane-system", "configmaps"), ("fp-1", "configmaps"), ("fp-1", "pods")]
+
+
+def test_token_keys_reach_every_cluster_without_the_right_to_patch_pods(tmp_path: Path) -> None:
+    copies = [{"metadata": {"name": "token-keys", "namespace": name}} for name in ("fp-1", "fp-2")]
+    with scripted(Reply(body={"items": copies}), by_path={"pods/token-keys": Reply(403)}) as server:
+        TokenKeys(client_of(kubeconfig(tmp_path, server.port))).publish({"keys": ["b"]})
+
+    assert "/fp-2/configmaps/token-keys" in server.requests[-1].path
 
 
 @pytest.mark.product
