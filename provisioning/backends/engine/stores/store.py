@@ -9,6 +9,7 @@ import base64
 import hashlib
 import re
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -27,6 +28,7 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from flowplane_shared import aws_identity
 from provisioning.backends.engine.names import parse_id
 from provisioning.backends.engine.stores.bucket import MAX_REMOVALS, PART_BYTES, Version
+from provisioning.backends.engine.stores.generations import Generations
 from provisioning.backends.engine.stores.store_connections import StoreConnections
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef
@@ -42,6 +44,7 @@ if TYPE_CHECKING:
 TIMEOUT = urllib3.Timeout(connect=2.0, read=10.0)
 # A request to a hanging store must not outlast the 20 s reconcile lease, or hold up a web request.
 RECONCILE_TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
+PARALLEL_DELETIONS = 16
 # For servers that do not use the S3 error format.
 STATUS_PATTERN = re.compile(r"Response code: (\d+)")
 NOT_FOUND_CODES = frozenset({"NoSuchBucket", "NoSuchKey"})
@@ -66,6 +69,7 @@ MAY_NOT_LIST_VERSIONS = (
 
 class _Versioning(Enum):
     ON = "versions are listed and deleted"
+    GENERATIONS = "the same, in the terms of Google Cloud Storage"
     OFF = "the bucket has no versions"
     UNKNOWN = "the key may neither ask nor list versions"
 
@@ -182,6 +186,10 @@ class StoreClient:
 
     def versions(self, prefix: str) -> Iterator[Version]:
         """See `Bucket`."""
+        if self._versioning is _Versioning.GENERATIONS:
+            with translate_store_errors():
+                yield from self._generations.list_versions(prefix)
+            return
         for entry in self._list(prefix, recursive=True, with_versions=self._lists_versions):
             version_id = (entry.version_id or "null") if self._lists_versions else None
             key, size_bytes = entry.object_name or "", entry.size or 0
@@ -189,8 +197,12 @@ class StoreClient:
 
     def folders(self, prefix: str, *, with_versions: bool = False) -> list[str]:
         """See `Bucket`."""
-        entries = self._list(prefix, recursive=False, with_versions=with_versions and self._lists_versions)
-        names = {(entry.object_name or "").removeprefix(prefix) for entry in entries}
+        if with_versions and self._versioning is _Versioning.GENERATIONS:
+            with translate_store_errors():
+                names = {name.removeprefix(prefix) for name in self._generations.list_folders(prefix)}
+        else:
+            entries = self._list(prefix, recursive=False, with_versions=with_versions and self._lists_versions)
+            names = {(entry.object_name or "").removeprefix(prefix) for entry in entries}
         return sorted(name.removesuffix("/") for name in names if name.endswith("/"))
 
     def find_tag(self, prefix: str) -> str:
@@ -240,6 +252,9 @@ class StoreClient:
 
     def delete(self, versions: Sequence[Version]) -> None:
         """See `Bucket`. Delete markers go last: without its marker, a version that stays would be readable again."""
+        if versions and self._versioning is _Versioning.GENERATIONS:
+            self._delete_generations(versions)
+            return
         if versions and self._versioning is _Versioning.UNKNOWN:
             self._require_unversioned(versions[-1].key)
         self.delete_as_given([version for version in versions if not version.is_delete_marker])
@@ -311,6 +326,21 @@ class StoreClient:
                 refused = next((version for version in versions if version.key == key), versions[0])
                 raise self._explain_refusal(refused, code, message or "")
 
+    def _delete_generations(self, versions: Sequence[Version]) -> None:
+        from minio.error import S3Error
+
+        def delete_one(version: Version) -> None:
+            with translate_store_errors():
+                try:
+                    self._generations.delete(version)
+                except S3Error as error:
+                    if error.code != "NoSuchKey":
+                        raise self._explain_refusal(version, error.code or "", error.message or "") from error
+
+        # Each takes a request of its own. After a failure, `map` cancels those that have not begun.
+        with ThreadPoolExecutor(PARALLEL_DELETIONS) as threads:
+            list(threads.map(delete_one, versions))
+
     def _explain_refusal(self, version: Version, code: str, message: str) -> ControlPlaneError:
         internal = f"{version.key}: {code}: {message}"[:500]
         if code in BUSY_CODES:
@@ -351,12 +381,18 @@ class StoreClient:
         self._known_versioning = self._known_versioning or self._ask_versioning()
         return self._known_versioning
 
+    @property
+    def _generations(self) -> Generations:
+        return Generations(self._client, self._settings.bucket)
+
     def _ask_versioning(self) -> _Versioning:
+        status = None
         with translate_store_errors():
             try:
                 # A suspended bucket still has its old versions.
                 status = self._client.get_bucket_versioning(self._settings.bucket).status
-                return _Versioning.ON if status in ("Enabled", "Suspended") else _Versioning.OFF
+                if status not in ("Enabled", "Suspended"):
+                    return _Versioning.OFF
             except Exception as error:
                 if _status_of(error) in UNSUPPORTED_STATUSES:
                     return _Versioning.OFF
@@ -364,14 +400,13 @@ class StoreClient:
                     raise
             # Listing versions also works without versioning, so the right to do that is enough.
             try:
-                next(self._client.list_objects(self._settings.bucket, prefix="none/", include_version=True), None)
+                return _Versioning.GENERATIONS if self._generations.are_listed() else _Versioning.ON
             except Exception as error:
-                if _status_of(error) in UNSUPPORTED_STATUSES:
+                if _status_of(error) in UNSUPPORTED_STATUSES and not status:
                     return _Versioning.OFF
                 if not is_denied(error):
                     raise
-                return _Versioning.UNKNOWN
-            return _Versioning.ON
+                return _Versioning.ON if status else _Versioning.UNKNOWN
 
     @cached_property
     def _client(self) -> Minio:
