@@ -154,8 +154,11 @@ edge:
   # Make *.<region.domain> resolve to the Service `edge`, which listens on region.edgePort.
   enabled: false
   # Any image with haproxy 3.0 or later, and sleep.
-  image: haproxy:3.0
+  image: docker.io/haproxy:3.0
   replicas: 2
+  # As for web.
+  minReadySeconds: 0
+  stopDelaySeconds: 10
   # For each pod: eight for each of the 4,000 clusters that a region admits. Allow 32 MiB of memoryMiB for each 1,000.
   maxConnections: 32000
   # For each pod too. A cluster gets fewer while the pod is crowded (docs/admin/kubernetes.md).
@@ -199,6 +202,9 @@ backupStore:
 
 web:
   replicas: 2
+  # For a load balancer that sends to pods directly: how long it needs to start using a pod, and to stop using one.
+  minReadySeconds: 0
+  stopDelaySeconds: 5
   # Full image name for web only. Keeps web on the previous release until the other processes are upgraded (README.md).
   image: ""
   memoryMiB: 384
@@ -434,21 +440,21 @@ trial:
   postgres:
     enabled: false
     # Any image with the server's programs on the path or in /usr/lib/postgresql, bash, and a user 999.
-    image: postgres:16
+    image: docker.io/postgres:16
     storageMiB: 1024
     memoryMiB: 256
     resources: {}
   redis:
     enabled: false
     # Any image with redis-server and bash.
-    image: redis:7
+    image: docker.io/redis:7
     memoryMiB: 128
     resources: {}
   # A backup store in one pod, in place of backupStore.endpoint. It has no scoped keys, so all engines share its key.
   store:
     enabled: false
-    # Any image with rclone, sh and find.
-    image: rclone/rclone:1.73.3
+    # Any image with rclone, sh and find. Before 1.75, rclone keeps a whole upload in memory.
+    image: docker.io/rclone/rclone:1.75.2
     storageMiB: 4096
     memoryMiB: 256
     resources: {}

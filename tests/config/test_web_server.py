@@ -113,7 +113,7 @@ def test_partial_request_has_no_effect_and_an_idle_connection_stays_open(port, h
         aborted.request("PATCH", ORGANIZATION, b'{"name":"Half"}', {**headers, "content-length": "99"})
     time.sleep(6)  # Hypercorn's own keep-alive is 5 s
     assert call("GET", ORGANIZATION)["name"] == before
-    assert hypercorn.keep_alive_timeout >= 65
+    assert hypercorn.keep_alive_timeout > 600
 
 
 def test_the_audit_trail_names_the_client_that_the_proxy_saw(call):

@@ -29,7 +29,7 @@ def find_images() -> set[Reference]:
         for name, tag in re.findall(r"^FROM (\S+):(\S+)", text, re.MULTILINE):
             found.add((name, tag.replace("${SUITE}", _DEBIAN_RELEASES[suite] if name == "debian" else suite)))
     for values in CHECKOUT.glob("charts/*/values.yaml"):
-        found.update(re.findall(r"^ +image: ([\w./-]+):(\S+)", values.read_text(), re.MULTILINE))
+        found.update(re.findall(r"^ +image: (?:docker\.io/)?([\w./-]+):(\S+)", values.read_text(), re.MULTILINE))
     return found
 
 

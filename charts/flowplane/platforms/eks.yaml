@@ -13,7 +13,12 @@ ingress:
     # The default path / refuses a request whose host is a pod's address.
     alb.ingress.kubernetes.io/healthcheck-path: /healthz
 
+# A load balancer needs some time to register a new pod, and to drop an old one.
+web: {minReadySeconds: 30, stopDelaySeconds: 30}
+
 edge:
+  minReadySeconds: 180
+  stopDelaySeconds: 120
   # If you enable the edge, it gets a Network Load Balancer that connects directly to its pods.
   service:
     loadBalancerClass: service.k8s.aws/nlb

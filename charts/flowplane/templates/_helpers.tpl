@@ -58,6 +58,10 @@ namespace: {{ .root.Release.Namespace }}
 {{- /* These processes read the region's values once, so a change has to restart them. */ -}}
 {{- $_ := set $annotations "checksum/region-values" (include "flowplane.regionValues" .root | sha256sum) -}}
 {{- end -}}
+{{- if has .component (list "web" "worker" "clock" "watch") -}}
+{{- /* The cluster autoscaler otherwise keeps every machine that has a pod with an emptyDir on its disk. */ -}}
+{{- $annotations = merge $annotations (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp") -}}
+{{- end -}}
 {{- with .configuration }}{{ $_ := set $annotations "checksum/configuration" (sha256sum .) }}{{ end -}}
 {{ include "shared.labelsAndAnnotations" (dict "root" .root "own" (include "flowplane.selector" .) "labels" $labels "annotations" $annotations) }}
 {{- end }}

@@ -18,6 +18,9 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" . "component" "edge" "annotations" $edge.annotations) | nindent 2 }}
 spec:
   replicas: {{ int $edge.replicas }}
+  {{- with $edge.minReadySeconds }}
+  minReadySeconds: {{ int . }}
+  {{- end }}
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
@@ -29,8 +32,9 @@ spec:
       {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
-      # 10 s for new connections to stop arriving, 15 s for requests in progress, and a margin.
-      terminationGracePeriodSeconds: 30
+      {{- $stopDelay := int ($edge.stopDelaySeconds | default 10) }}
+      # The delay for new connections to stop arriving, 15 s for requests in progress, and a margin.
+      terminationGracePeriodSeconds: {{ add $stopDelay 20 }}
       containers:
         - name: haproxy
           image: {{ include "shared.image" (dict "root" . "image" $edge.image) | quote }}
@@ -49,7 +53,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [sleep, "10"]
+                command: [sleep, {{ quote $stopDelay }}]
           readinessProbe:
             httpGet: {path: /, port: health}
             periodSeconds: 5

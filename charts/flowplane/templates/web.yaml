@@ -9,6 +9,9 @@ metadata:
   {{- include "flowplane.metadata" $this | nindent 2 }}
 spec:
   replicas: {{ int .Values.web.replicas }}
+  {{- with .Values.web.minReadySeconds }}
+  minReadySeconds: {{ int . }}
+  {{- end }}
   # An old pod stops only after a new one is ready.
   strategy:
     type: RollingUpdate
@@ -21,8 +24,9 @@ spec:
       {{- include "flowplane.podMetadata" $this | nindent 6 }}
     spec:
       {{- include "flowplane.podCommon" $this | nindent 6 }}
-      # 5 s for new requests to stop arriving, 20 s for requests in progress, and a margin.
-      terminationGracePeriodSeconds: 30
+      {{- $stopDelay := int (.Values.web.stopDelaySeconds | default 5) }}
+      # The delay for new requests to stop arriving, 20 s for requests in progress, and a margin.
+      terminationGracePeriodSeconds: {{ add $stopDelay 25 }}
       {{- include "flowplane.waitForMigrations" $this | nindent 6 }}
       containers:
         - name: web
@@ -51,7 +55,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [sleep, "5"]
+                command: [sleep, {{ quote $stopDelay }}]
           # /healthz runs on the normal request threads, so it shows that requests are served. /readyz covers the whole
           # installation, and a stuck engine must not take the console offline.
           startupProbe:

@@ -522,6 +522,7 @@ spec:
         app.kubernetes.io/component: worker
       annotations:
         checksum/region-values: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       serviceAccountName: worker
       automountServiceAccountToken: true
@@ -852,6 +853,7 @@ spec:
         app.kubernetes.io/component: clock
       annotations:
         checksum/region-values: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       serviceAccountName: clock
       automountServiceAccountToken: true
@@ -1170,6 +1172,7 @@ spec:
         app.kubernetes.io/component: watch
       annotations:
         checksum/region-values: 44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       serviceAccountName: watch
       automountServiceAccountToken: true
@@ -1478,6 +1481,8 @@ spec:
         app.kubernetes.io/name: flowplane
         app.kubernetes.io/instance: north
         app.kubernetes.io/component: web
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       serviceAccountName: web
       automountServiceAccountToken: false

@@ -47,6 +47,7 @@ rules:
   - pods
   verbs:
   - list
+  - patch
   - delete
 - apiGroups:
   - ''

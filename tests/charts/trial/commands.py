@@ -13,7 +13,7 @@ LOAD, INSTALL, FORWARD, INSTALL_CLIENT, GREET, CHECK, UPGRADE, REMOVE = re.finda
 (CREATE_OPERATOR,) = re.findall(r"`(kubectl .* operator create .*)`", PAGE)
 # An archive holds only its image's name, and a loader appends that to the file `loaded`.
 IMAGE_TOOLS = {
-    "docker": 'case "$1" in build) test -f "$3" ;; save) echo "$4" > "$3" ;; *) exit 1 ;; esac',
+    "docker": 'case "$1" in build) test -f "$3" ;; save) echo "$2" ;; *) exit 1 ;; esac',
     "kind": 'case "$1" in get) echo kind ;; load) cat "$5" >> "${0%/*}/loaded" ;; *) exit 1 ;; esac',
     "k3s": 'cat "$6" >> "${0%/*}/loaded"',
     "sudo": 'exec "$@"',

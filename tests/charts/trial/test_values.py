@@ -77,3 +77,38 @@ def test_the_edge_in_production_serves_only_engines_and_survives_a_drain(helm):
 )
 def test_contradicting_values_are_refused(helm, change, message):
     assert message in run_helm(helm, "template", str(CHART), values=merged(STANDALONE, change)).stderr
+
+
+def test_every_image_names_its_registry(helm):
+    """CRI-O refuses a short name."""
+    images = [container["image"] for _, spec in pods(render(helm, STANDALONE)) for container in containers(spec)]
+
+    assert {image.partition("/")[0] for image in images} == {"docker.io", "localhost"}
+
+
+@pytest.mark.parametrize("name", ["web", "edge"])
+def test_a_rollout_can_wait_for_a_slow_load_balancer(helm, name):
+    objects = render(helm, merged(WITH_EDGE, {name: {"minReadySeconds": 40, "stopDelaySeconds": 100}}))
+
+    deployment = get_object(objects, "Deployment", name)["spec"]
+    pod = deployment["template"]["spec"]
+    assert deployment["minReadySeconds"] == 40
+    assert pod["containers"][0]["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", "100"]
+    assert pod["terminationGracePeriodSeconds"] >= 120
+
+
+def test_flowplane_reaches_the_edge_on_ports_that_are_not_published(helm):
+    objects = render(helm, WITH_EDGE)
+
+    assert [port["name"] for port in get_object(objects, "Service", "edge")["spec"]["ports"]] == ["clients"]
+    assert "type" not in get_object(objects, "Service", "edge-internal")["spec"]
+    assert "=edge-internal:26501" in str(get_object(objects, "Deployment", "web"))
+    assert "=edge-internal:8404" in str(get_object(objects, "Deployment", "clock"))
+
+
+def test_a_trial_can_do_without_network_policies(helm):
+    off = {"networkPolicy": {"enabled": False}}
+
+    objects = render(helm, merged(STANDALONE, {**off, "region": {"values": off}}))
+
+    assert "NetworkPolicy" not in {obj["kind"] for obj in objects}
