@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 from typing import Any
 
+from common.key_lists import split_keys
 from config.connections.broker import read_broker_url
 from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
@@ -33,7 +34,7 @@ from tenants.roles import Role
 env = Environment(os.environ)
 
 # --- Secrets ---------------------------------------------------------------------------------------------------------
-SECRET_KEY = env.text("SECRET_KEY")
+SECRET_KEY, *SECRET_KEY_FALLBACKS = split_keys(env.text("SECRET_KEY"))
 # Fernet keys for the stored token-signing keys and the engines' encryption keys. The first encrypts, and all decrypt.
 MASTER_KEYS = env.fernet_keys("MASTER_KEYS")
 # The HMAC key for stored credential secrets.
@@ -53,6 +54,7 @@ OUTBOUND_PROXY = read_proxy(env)
 OUTBOUND_PRIVATE_NETWORKS = env.networks("OUTBOUND_PRIVATE_NETWORKS")
 CSRF_TRUSTED_ORIGINS = sorted({PUBLIC_URL, API_URL})
 SESSION_COOKIE_SECURE = CSRF_COOKIE_SECURE = _is_https
+SESSION_ENGINE = "tenants.auth.session_store"
 SESSION_COOKIE_HTTPONLY = True
 SECURE_CONTENT_TYPE_NOSNIFF = True
 SECURE_REFERRER_POLICY = "same-origin"

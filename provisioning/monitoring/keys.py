@@ -9,6 +9,7 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import Any
 
+from django.conf import settings
 from django.db.models import F, QuerySet
 
 from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
@@ -19,7 +20,8 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterKeys
 from provisioning.monitoring import kept
 from provisioning.services.stores import cluster_keys
-from tenants.tokens.fingerprints import FINGERPRINT_LENGTH, list_master_fingerprints
+from tenants.auth.session_store import count_earlier_sessions
+from tenants.tokens.fingerprints import FINGERPRINT_LENGTH, fingerprint_of, list_master_fingerprints
 from tenants.tokens.keys import signing_keys
 from tenants.tokens.secret_values import count_encrypted
 
@@ -53,9 +55,11 @@ class KeyReport:
 def report_keys() -> list[KeyReport]:
     """Return every key that is configured or needed."""
     masters = list_master_fingerprints()
+    session_keys = [fingerprint_of(key) for key in (settings.SECRET_KEY, *settings.SECRET_KEY_FALLBACKS)]
     authorities = cluster_keys.list_authorities()
     return [
         *_report("Master key", masters, [*_list_encrypted(), *_list_unchecked(masters), *_list_cluster_needs(masters)]),
+        *_report("Session key", session_keys, _list_sessions()),
         *_report("Certificate authority", authorities, [*_list_unchecked(authorities), *_list_certificates()]),
         *_report_signing_keys(),
     ]
@@ -108,6 +112,11 @@ def _list_unchecked(fingerprints: list[str]) -> Iterator[Need]:
     if count := cluster_keys.select_with_data().exclude(pk__in=checked.values("pk")).count():
         for fingerprint in fingerprints:
             yield fingerprint, f"Clusters that the clock process has not checked with these keys yet: {count:,}."
+
+
+def _list_sessions() -> Iterator[Need]:
+    for key, count in count_earlier_sessions().items():
+        yield fingerprint_of(key), f"Sessions: {count:,}. Without the key, their users must sign in again."
 
 
 def _list_certificates() -> Iterator[Need]:
