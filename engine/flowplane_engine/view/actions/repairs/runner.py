@@ -282,13 +282,18 @@ class RepairRunner:
         return bool(items)
 
     async def _cancel_unseen(self, repair: int, instance: int) -> None:
-        """Cancel an instance whose present the view does not have."""
+        """Cancel an instance whose present the view does not have. The engine's answers decide."""
         self._mark(repair, instance, "sent")
         now = self._follower.progress.now
-        reply = await self._node.send(*Cancel().plan(self._database, instance))
+        (command,) = Cancel().plan(self._database, instance)
+        reply = await self._node.send(command)
         if reply.is_success:
             record_repaired(self._database, repair, instance, [], now)
-            self._begin_waiting(repair, instance)
+            # A repeat changes nothing, but tells whether the instance still waits for its listeners.
+            if (await self._node.send(command)).status == HTTPStatus.NOT_FOUND:
+                self._mark(repair, instance, "succeeded")
+            else:
+                self._begin_waiting(repair, instance)
             return
         if reply.status == HTTPStatus.NOT_FOUND:
             self._mark(repair, instance, "skipped", reply.detail)
@@ -417,7 +422,7 @@ class RepairRunner:
             # The answer may be lost, and the engine would refuse to move a cancelled token again.
             is_accepted = True
         if is_accepted and isinstance(action, Cancel | Move | Modify):
-            self._begin_waiting(repair, instance, _AWAITS_LISTENERS)
+            self._begin_waiting(repair, instance)
         elif is_accepted is None and action.can_repeat(database, instance, created_at):
             self._plan_again(repair, instance)
         else:
@@ -427,8 +432,10 @@ class RepairRunner:
                 (problem, repair, instance),
             )
 
-    def _begin_waiting(self, repair: int, instance: int, message: str | None = None) -> None:
-        self._mark(repair, instance, "succeeded" if self._matches(repair, "stopped_at") else "waiting", message)
+    def _begin_waiting(self, repair: int, instance: int) -> None:
+        self._mark(
+            repair, instance, "succeeded" if self._matches(repair, "stopped_at") else "waiting", _AWAITS_LISTENERS
+        )
 
     def _plan_again(self, repair: int, instance: int) -> None:
         if self._matches(repair, "stopped_at"):
