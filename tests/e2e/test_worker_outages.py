@@ -97,11 +97,11 @@ def test_workers_go_on_after_repeated_outages(stack, tmp_path, installs):
     assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
     credential = customer.api("POST", f"/clusters/{cluster_id}/credentials", {"name": "workers"})
     settings = credential["env"]
+    headers = {"Authorization": f"Bearer {stack.access_token(settings)}"}
 
     def post(path, **content):
         url = f"{settings['ZEEBE_REST_ADDRESS']}/v2/{path}"
-        login = settings["ZEEBE_CLIENT_ID"], settings["ZEEBE_CLIENT_SECRET"]
-        response = requests.post(url, auth=login, verify=settings["REQUESTS_CA_BUNDLE"], timeout=200, **content)
+        response = requests.post(url, headers=headers, verify=settings["REQUESTS_CA_BUNDLE"], timeout=200, **content)
         assert response.ok, response.text
         return response.json()
 
