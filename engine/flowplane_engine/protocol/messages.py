@@ -154,6 +154,13 @@ class ResourceUse(msgspec.Struct):
     idempotency_key_room: Annotated[int, about("About how many more fit on the fullest disk.", since="1.9.0")] = 0
 
 
+class StarvedJobs(msgspec.Struct, frozen=True):
+    """The ready jobs of one type that get no share of their limit, because another cell is down."""
+
+    count: int
+    since: int
+
+
 class Progress(msgspec.Struct, tag="Progress"):
     """The state of the view's node.
 
@@ -203,6 +210,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     runs_connectors_by_default: bool = False
     common_format: int = 0
     at_limit: tuple[str, ...] = ()
+    starved: dict[str, StarvedJobs] = {}
     cluster_variables: list[ClusterVariable] | None = None
     cells: CellMap = CellMap()
 

@@ -17,6 +17,7 @@ from flowplane_engine.node.partitions.capacity import Capacity
 from flowplane_engine.node.partitions.partition import Partition
 from flowplane_engine.node.partitions.single import SingleNode
 from flowplane_engine.node.settings import CellSettings
+from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.folder import DataFolder
 from flowplane_engine.storage.layout import Layout
@@ -70,6 +71,7 @@ class Cell:
             settings = CellSettings(addresses, "secret")
             parts.append(joining.CellExchange(self.node, settings, Origin(), may_be_emptied=False))
         self.handlers = node_handlers(self.node)
+        self.limits = ReachedLimits(self.node)
         self.tasks = [asyncio.create_task(part.run()) for part in parts]
 
     def kill(self):

@@ -56,6 +56,17 @@ async def take_jobs(cell, wait_ms=-1, timeout_ms=TIMEOUT_MS):
     return await cell.run(poll)
 
 
+async def count_starved(cell):
+    """Return how many jobs a node reports to its view as starved, after watching for six seconds."""
+
+    async def watch():
+        cell.limits.list_starved(cell.node.clock.read_ms())
+        await asyncio.sleep(6)
+        return sum(jobs.count for jobs in cell.limits.list_starved(cell.node.clock.read_ms()).values())
+
+    return await cell.run(watch)
+
+
 async def work(cell, chance):
     """Take all that the limit allows, until this is cancelled."""
 

@@ -94,3 +94,5 @@ def _find_stalls(run):
             yield f"The healthy partition {partition} refuses new instances."
         if run.waiting_jobs[partition] and not (run.lost_cell and is_too_small):
             yield f"The healthy partition {partition} leaves {run.waiting_jobs[partition]} jobs waiting."
+    if run.starved_jobs != sum(run.waiting_jobs.values()):
+        yield f"{run.starved_jobs} jobs are reported as starved, but these wait: {run.waiting_jobs}."

@@ -28,9 +28,10 @@ class Run:
         commands: those that took effect, with the times at which they did.
         new_work: for each partition of a healthy cell, whether it has accepted an instance at `CALM_AT`.
         waiting_jobs: how many jobs each of these partitions has left at the end.
+        starved_jobs: how many of those the healthy cells report as a problem.
     """
 
-    def __init__(self, seed, kinds=tuple(KINDS), *, limits_jobs=True):
+    def __init__(self, seed, kinds=tuple(KINDS)):
         chance = self._chance = random.Random(seed)
         cells, cell_size = chance.choice([(2, 1), (2, 1), (2, 2), (3, 1)])
         self.seed = seed
@@ -40,7 +41,7 @@ class Run:
         self.new_work = {}
         self.faults = 0
         self._kinds = chance.sample(kinds, min(len(kinds), 3))
-        self._limits_jobs = chance.random() < 0.4 and limits_jobs
+        self._limits_jobs = chance.random() < 0.4
         simulate(self._run_cells, seed, cells, cell_size)
         self.expected = simulate(self._run_oracle, seed, cells=1)
 
@@ -57,8 +58,10 @@ class Run:
             *(self._disturb(cluster, cell) for cell in cluster.cells.values()),
             *(self._give_work(cluster, partition) for partition in self.layout.all_partition_ids),
             self._change_limits(cluster),
-            sleep_until(ENDS_AT),
+            sleep_until(ENDS_AT - 6),
         )
+        healthy = [cell for cell in cluster.cells.values() if cell.number != self.lost_cell]
+        self.starved_jobs = sum(await asyncio.gather(*map(jobs.count_starved, healthy)))
         for worker in workers:
             assert not worker.done(), worker.result()
         self._observe(cluster)

@@ -11,7 +11,15 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from flowplane_engine.core.limits.share_division import count_room, plan_shares, subtract, take_larger, take_smaller
+from flowplane_engine.core.limits.share_division import (
+    count_room,
+    find_pool,
+    plan_reserves,
+    plan_shares,
+    subtract,
+    take_larger,
+    take_smaller,
+)
 from flowplane_engine.core.partitioning import ALL_OTHERS, FIRST_PARTITION
 from flowplane_engine.core.records.events import ShareReceived, ShareRecorded, ShareReported, ShareUsed
 from flowplane_engine.core.records.requests import NO_JOBS, GrantShare, JobAmount, ReportShare
@@ -27,6 +35,8 @@ MAX_LIMITED_TYPES: Final = 100
 TURN_MS: Final = 2000
 # A share waits this long for the worker that has asked for it. A worker that got nothing may pause for a minute.
 _ASKED_MS: Final = 90_000
+# Until a partition has counted its jobs, it may hold more than any limit.
+_UNCOUNTED: Final = JobAmount(2**31, 2**31)
 
 
 @dataclass(slots=True)
@@ -46,6 +56,7 @@ class JobLimits:
         self._state = tokens.state
         self._turns: dict[str, _Turn] = {}
         self._woken_at = 0
+        self._unavailable: frozenset[int] | None = None
 
     # Each partition ---------------------------------------------------------------------------------------------------
 
@@ -74,8 +85,8 @@ class JobLimits:
             self._tokens.emit(ShareUsed(job_type, self._state.now, count))
 
     def settle(self, *, repeats: bool = False) -> bool:
-        """Report on the shares whose use has changed, or on all. Return whether there were any."""
-        has_reported = False
+        """Report on the shares whose use has changed, or on all. Return whether anything has changed."""
+        has_reported = self._follow_outages()
         for job_type, share in self._state.job_shares.own.items():
             if job_type not in self._state.ready_jobs and _is_at_rest(share) and not repeats:
                 continue
@@ -152,9 +163,11 @@ class JobLimits:
             self.adopt(GrantShare(job_type, limit))
             self._tokens.send(ALL_OTHERS, GrantShare(job_type, limit))
             return
-        for partition in range(FIRST_PARTITION, self._state.partitions + 1):
-            # Until a partition has counted its active jobs, it may hold the whole limit.
-            self._grant(ReportShare(job_type, partition, 0, limit), limit, NO_JOBS)
+        ledger = self._state.job_shares.ledger.get(job_type, {})
+        partitions = range(FIRST_PARTITION, self._state.partitions + 1)
+        for partition, reserve in plan_reserves(limit, partitions, self._tokens.cells.cell_size).items():
+            held, allowed = _carry_over(ledger.get(partition), limit, reserve)
+            self._grant(ReportShare(job_type, partition, 0, held), limit, allowed)
         self.settle()
 
     def take_report(self, report: ReportShare) -> None:
@@ -167,17 +180,36 @@ class JobLimits:
         entry = ledger.get(report.partition)
         if entry is None or not 0 < report.number <= entry.grant.number:
             # The partition is new, or a salvage has discarded records on either side.
-            self._grant(replace(report, held=limit), limit, NO_JOBS)
+            self._grant(replace(report, held=_UNCOUNTED), limit, NO_JOBS)
         elif report.number == entry.grant.number:
             self._tokens.emit(ShareRecorded(entry.grant, report))
-            self._rebalance(ledger, limit)
+            self._rebalance(ledger)
 
-    def _rebalance(self, ledger: dict[int, ShareRecorded], limit: JobAmount) -> None:
-        for partition, planned in plan_shares(limit, [entry.report for entry in ledger.values()]).items():
+    def _follow_outages(self) -> bool:
+        """Divide the limits again if other cells have gone or returned, and return whether they have."""
+        cells = self._tokens.cells
+        if not cells.cell_size or cells.unavailable == self._unavailable:
+            return False
+        self._unavailable = cells.unavailable
+        for ledger in self._state.job_shares.ledger.values():
+            self._rebalance(ledger)
+        return True
+
+    def _rebalance(self, ledger: dict[int, ShareRecorded]) -> None:
+        cells = self._tokens.cells
+        limit = ledger[FIRST_PARTITION].grant.limit
+        reports = [entry.report for entry in ledger.values()]
+        pool = find_pool(limit, reports, cells.unavailable, cells.cell_size)
+        available = [report for report in reports if report.partition not in cells.unavailable]
+        if not all(report.number for report in available):
+            # The first shares of a limit stay until these partitions have counted their jobs.
+            return
+        shares = plan_shares(limit, pool, available, cells.cell_size)
+        for partition, planned in shares.items():
             entry = ledger[partition]
             # Only one grant is on its way to a partition, so its next report says exactly what it holds.
             if entry.report.number == entry.grant.number:
-                free = subtract(limit, (other.report.held for other in ledger.values() if other is not entry))
+                free = subtract(pool, (ledger[other].report.held for other in shares if other != partition))
                 allowed = take_smaller(planned, free)
                 if allowed != entry.grant.allowed:
                     self._grant(entry.report, limit, allowed)
@@ -196,6 +228,18 @@ class JobLimits:
             self.adopt(grant)
         else:
             self._tokens.send(report.partition, grant)
+
+
+def _carry_over(entry: ShareRecorded | None, limit: JobAmount, reserve: JobAmount) -> tuple[JobAmount, JobAmount]:
+    """Return the most that a partition holds of a changed limit, and the share with which it begins."""
+    if entry is None:
+        return _UNCOUNTED, reserve
+    earlier = entry.grant.limit
+    if (limit.concurrent and not earlier.concurrent) or (limit.per_second and not earlier.per_second):
+        return _UNCOUNTED, reserve
+    if 0 < limit.concurrent < earlier.concurrent or 0 < limit.per_second < earlier.per_second:
+        return entry.report.held, take_smaller(entry.grant.allowed, reserve)
+    return entry.report.held, take_smaller(entry.grant.allowed, limit)
 
 
 def _is_at_rest(share: JobShare) -> bool:

@@ -37,12 +37,16 @@ class CellFacts:
     Attributes:
         lacks_subscriptions: another cell may have subscriptions that an outage has kept from this partition.
         full_outboxes: while too many requests wait for other cells, the partitions for which they wait.
+        cell_size: how many partitions each cell has, or 0 without other cells.
+        unavailable: the partitions of other cells that have no reachable leader, or one that cannot write.
     """
 
     has_other_cells: bool = False
     reported: RemotePartitions = _NO_REPORTS
     lacks_subscriptions: bool = False
     full_outboxes: frozenset[int] = frozenset()
+    cell_size: int = 0
+    unavailable: frozenset[int] = frozenset()
 
     def check_outboxes(self) -> None:
         """Raise `CommandRejected` while too many requests wait for other cells."""

@@ -9,6 +9,7 @@ from flowplane_engine.node.cells.other_cells import LOST_LINK_TOPIC
 from flowplane_engine.node.cluster.identity import make_link_identity
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.exchange.job_offers import JobOffers
+from flowplane_engine.node.exchange.outages import watch_outages
 from flowplane_engine.node.exchange.receiving import ShipmentReceiver
 from flowplane_engine.node.exchange.reporting import CellReporter
 from flowplane_engine.node.exchange.sending import OutboxSender
@@ -37,6 +38,7 @@ class CellExchange:
         # The reporter listens before the others, so that a new leader is known before its shipments and offers.
         CellReporter(node, self._receivers)
         JobOffers(node)
+        watch_outages(node)
         assert node.relay is not None
         self._senders = {replica.id: OutboxSender(node, replica) for replica in node.replicas.values()}
         node.relay.senders = self._senders

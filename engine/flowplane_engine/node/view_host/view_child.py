@@ -299,7 +299,8 @@ class ViewChild:
             progress.use = None
         progress.common_format = node.find_common_format()
         progress.paused = states[0].controls.paused
-        progress.at_limit = self._reached_limits.list_types(progress.now)
+        progress.starved = self._reached_limits.list_starved(progress.now)
+        progress.at_limit = (*self._reached_limits.list_types(progress.now), *progress.starved)
         # A node that loads its state has no variables for a moment, and the view must keep the last ones.
         if node.is_ready and states[0].cluster_variables.rows is not self._sent_variables:
             progress.cluster_variables = states[0].cluster_variables.rows

@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.records.requests import JobAmount
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from tests.core.partitions import Partitions
@@ -12,7 +13,8 @@ def make_node(state, facts):
     return SimpleNamespace(
         cells=SimpleNamespace(share=facts.__setitem__, reports={}),
         clock=SimpleNamespace(read_ms=lambda: state.now),
-        first_replica=SimpleNamespace(state=state),
+        first_replica=SimpleNamespace(state=state, partition=SimpleNamespace(cells=CellFacts())),
+        layout=SimpleNamespace(cells=2),
         list_states=lambda: [state],
     )
 
