@@ -24,6 +24,7 @@ class DataLoss:
         next_node: the survivor that takes the request to continue, or None if none does now.
         lacks_folders: the region has not started the empty nodes, because their disks may only be unmounted.
         cell: the cell whose majority is lost. The nodes have their ids in the whole cluster.
+        is_outdated: another cell knows of work that the survivors lack, as after a start from an older copy.
     """
 
     empty_nodes: tuple[int, ...]
@@ -33,6 +34,7 @@ class DataLoss:
     next_node: int | None = None
     lacks_folders: bool = False
     cell: int = FIRST_CELL
+    is_outdated: bool = False
 
     @classmethod
     def from_json(cls, content: Mapping[str, Any]) -> DataLoss:
@@ -46,6 +48,7 @@ class DataLoss:
             next_node=None if content["next_node"] is None else int(content["next_node"]),
             lacks_folders=content.get("lacks_folders") is True,
             cell=int(content.get("cell", FIRST_CELL)),
+            is_outdated=content.get("is_outdated") is True,
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -58,6 +61,7 @@ class DataLoss:
             "next_node": self.next_node,
             "lacks_folders": self.lacks_folders,
             "cell": self.cell,
+            "is_outdated": self.is_outdated,
         }
 
     def is_accepted(self, accepted_at: datetime | None) -> bool:
@@ -68,8 +72,14 @@ class DataLoss:
 
     def describe(self) -> str:
         """Say which nodes have data, and up to which time."""
-        sentences = [f"The data is missing on {name_nodes(self.empty_nodes)}, so acknowledged work may be lost."]
-        if self.surviving_nodes:
+        if self.is_outdated:
+            sentences = [
+                f"The data on {name_nodes(self.surviving_nodes)} is empty or an older copy. Another cell knows of "
+                "later work, which is lost unless the current data is brought back."
+            ]
+        else:
+            sentences = [f"The data is missing on {name_nodes(self.empty_nodes)}, so acknowledged work may be lost."]
+        if self.surviving_nodes and not self.is_outdated:
             until = f", and is complete up to {format_second(self.complete_until)}" if self.complete_until else ""
             sentences.append(f"Data remains on {name_nodes(self.surviving_nodes)}{until}.")
         if self.absent_nodes:

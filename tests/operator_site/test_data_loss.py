@@ -41,6 +41,13 @@ def lose(cluster, region):
     return report_loss
 
 
+def test_outdated_data_is_explained_and_has_the_same_way_out(site, alice, browser, cluster, lose):
+    lose(empty_nodes=(), surviving_nodes=(0, 1, 2), complete_until=None, is_outdated=True)
+
+    assert "nodes 0, 1 and 2 is empty or an older copy" in browser(alice).get(f"/clusters/{cluster.pk}").text
+    assert reverse("admin:action_cluster_continue", args=[cluster.pk]) in site.get(page_of(cluster)).text
+
+
 def test_a_loss_is_reported_and_an_operator_continues_after_a_preview(site, alice, browser, cluster, region, lose):
     url = reverse("admin:action_cluster_continue", args=[cluster.pk])
     create_backup(alice, cluster)

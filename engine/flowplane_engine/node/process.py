@@ -55,6 +55,7 @@ from flowplane_engine.node.view_host.task_work import serve_task_work
 from flowplane_engine.node.view_host.view_child import Services
 from flowplane_engine.node.view_host.view_keeper import ViewKeeper
 from flowplane_engine.storage.disk import DataDisk
+from flowplane_engine.storage.known_states import KnownStates
 from flowplane_engine.storage.log.program import warn_if_outdated
 from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.clock import EngineClock
@@ -112,7 +113,7 @@ def connect_parts(
     """Build a node. Only a single one uses the clock: a cluster agrees on its time."""
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server, clock)
-    cells = _join_cells(node, settings, versions)
+    cells = _join_cells(node, settings, folder, versions)
     entries = EntryStore(node, settings.sealing_keys.cipher, folder.path)
     interval = settings.archive_interval_seconds
     revocations = Revocations(folder.path)
@@ -263,14 +264,13 @@ def _make_node(
     return ClusterNode(settings, folder, versions.current, capacity)
 
 
-def _join_cells(node: Node, settings: Settings, versions: DataVersions) -> CellExchange | None:
+def _join_cells(node: Node, settings: Settings, folder: DataFolder, versions: DataVersions) -> CellExchange | None:
     if settings.cells is None:
         return None
     # Import lazily to save memory in clusters of one cell.
     from flowplane_engine.node.exchange.joining import CellExchange  # noqa: PLC0415
 
-    may_be_emptied = not (settings.is_new_cell or settings.requires_data)
-    return CellExchange(node, settings.cells, versions.current, may_be_emptied=may_be_emptied)
+    return CellExchange(node, settings.cells, versions.current, KnownStates(folder))
 
 
 async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:

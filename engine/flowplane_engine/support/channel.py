@@ -28,6 +28,12 @@ class ChannelClosed(Exception):
     """The other process has gone. The outcome of a request is not known."""
 
 
+async def read_first_message(reader: asyncio.StreamReader) -> bytes:
+    """Return what the other end sends first, without opening a channel. Raises `OSError` or `EOFError`."""
+    _, _, length = _HEADER.unpack(await reader.readexactly(_HEADER.size))
+    return await reader.readexactly(length)
+
+
 class Channel:
     """One end of the socket.
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 from typing import TYPE_CHECKING
 
@@ -36,6 +37,17 @@ def write_durably(path: Path, content: bytes) -> None:
     unfinished.write_bytes(content)
     sync(unfinished)
     rename_durably(unfinished, path)
+
+
+def map_file(path: Path, size: int) -> mmap.mmap:
+    """Map the first bytes of a file into memory. What the file lacks is filled with zeros."""
+    file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
+    try:
+        # Write real bytes: filling a sparse file through mmap would crash the process on a full disk.
+        os.write(file, bytes(max(size - os.fstat(file).st_size, 0)))
+        return mmap.mmap(file, size)
+    finally:
+        os.close(file)
 
 
 def write_privately(path: Path, content: bytes) -> None:

@@ -20,6 +20,7 @@ from flowplane_engine.node.settings import CellSettings
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.known_states import KnownStates
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import Origin
 from flowplane_engine.support.clock import EngineClock
@@ -69,7 +70,7 @@ class Cell:
         if self.layout.cell_size:
             addresses = tuple(Address("127.0.0.1", cell) for cell in self._cluster.cells)
             settings = CellSettings(addresses, "secret")
-            parts.append(joining.CellExchange(self.node, settings, Origin(), may_be_emptied=False))
+            parts.append(joining.CellExchange(self.node, settings, Origin(), KnownStates(folder)))
         self.handlers = node_handlers(self.node)
         self.limits = ReachedLimits(self.node)
         self.tasks = [asyncio.create_task(part.run()) for part in parts]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
-from flowplane_engine.core.records.events import RequestsDelivered
+from flowplane_engine.core.records.events import PartitionAdded, RequestsDelivered
 from flowplane_engine.core.records.requests import Renumber, Subscribe
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.core.state.listings import list_waits
@@ -48,6 +48,16 @@ def take_back_lost_settings(tokens: Tokens, receiver: int, receiver_format: int)
         require_format(tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
         for request in state.list_variables_and_limits():
             tokens.send(receiver, request)
+        # The lost records may have been adding a partition, of which only some others have heard.
+        for count in range(state.message_partitions, state.partitions):
+            tokens.send(receiver, make_addition(state, count + 1))
+
+
+def repeat_additions(state: State, partitions: int) -> None:
+    """Give a state the partitions that its lost records have added, so that it has an outbox to mark for each."""
+    for partition in range(state.partitions + 1, partitions + 1):
+        state.format = max(state.format, FLOW_CONTROL_FORMAT)
+        state.apply_all([PartitionAdded(partition, 0)])
 
 
 def mark_salvaged_outboxes(outboxes: Mapping[int, Outbox | PartitionRow], own_cell: Container[int]) -> None:

@@ -10,14 +10,16 @@ import logging
 import ssl
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.node.cells.other_cells import read_report
 from flowplane_engine.storage.log.client import TLS_NAME, make_tls_context
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from flowplane_engine.node.cells.other_cells import OtherCells
+    from flowplane_engine.node.cells.reports import NodeReport
     from flowplane_engine.node.option_values import Address
 
 logger = logging.getLogger(__name__)
@@ -30,13 +32,11 @@ _LAST_RESPONSES_SECONDS: Final = 3.0
 _OTHER_IDENTITY: Final = "that node has another secret, shape of cluster or timeline"
 
 
-async def keep_links(
-    cells: OtherCells, own: Address, earlier: Sequence[Address], identity_file: str, check: Callable[[], None]
-) -> None:
+async def keep_links(cells: OtherCells, own: Address, earlier: Sequence[Address], identity_file: str) -> None:
     """Listen on this node's address and connect to the nodes of the earlier cells, until this is cancelled.
 
     Raises:
-        CannotRun: this node cannot listen, or `check`, which is called regularly, has raised it.
+        CannotRun: this node cannot listen.
     """
     server = await _listen(cells, own, _make_server_context(identity_file))
     tls = make_tls_context(identity_file)
@@ -44,12 +44,31 @@ async def keep_links(
     try:
         while True:
             await asyncio.sleep(_TICK_SECONDS)
-            check()
             cells.tick()
     finally:
         server.close()
         await cancel_all(connecting)
         await cells.close(_LAST_RESPONSES_SECONDS)
+
+
+async def ask_for_reports(addresses: Sequence[Address], identity_file: str) -> list[NodeReport]:
+    """Return the reports of the nodes that answer now. A node of a later cell may take seconds to connect by itself."""
+    tls = make_tls_context(identity_file)
+    return list(filter(None, await asyncio.gather(*(_ask_for_report(address, tls) for address in addresses))))
+
+
+async def _ask_for_report(address: Address, tls: ssl.SSLContext) -> NodeReport | None:
+    try:
+        async with asyncio.timeout(_CONNECT_SECONDS):
+            reader, writer = await asyncio.open_connection(
+                address.host, address.port, ssl=tls, server_hostname=TLS_NAME
+            )
+            try:
+                return await read_report(reader)
+            finally:
+                writer.transport.abort()
+    except (OSError, EOFError):
+        return None
 
 
 def _make_server_context(identity_file: str) -> ssl.SSLContext:

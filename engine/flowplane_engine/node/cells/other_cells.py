@@ -10,7 +10,7 @@ import msgspec
 
 from flowplane_engine.node.cells.reports import NodeReport, PartitionReport
 from flowplane_engine.node.errors import NotLeader, Unavailable
-from flowplane_engine.support.channel import Channel, ChannelClosed
+from flowplane_engine.support.channel import Channel, ChannelClosed, read_first_message
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
@@ -34,6 +34,12 @@ _UNKNOWN_OUTCOME: Final = "A node of another cell did not respond. The call may 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_message = msgspec.msgpack.Decoder(tuple[str, bytes]).decode
 _decode_report = msgspec.msgpack.Decoder(NodeReport).decode
+
+
+async def read_report(reader: asyncio.StreamReader) -> NodeReport:
+    """Return the report with which a node begins each connection. Raises `OSError` or `EOFError`."""
+    _, content = _decode_message(await read_first_message(reader))
+    return _decode_report(content)
 
 
 class _CellLink:

@@ -6,10 +6,11 @@ lacks acknowledged records, and no node would notice (ADR 41).
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 import msgspec
+
+from flowplane_engine.node.partitions.data_loss import DataLoss
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -25,39 +26,14 @@ class DataReport(msgspec.Struct, frozen=True, omit_defaults=True):
         has_read_records: it knows that the cluster's current logs have had records.
         is_founder: it is about to create new logs that continue its snapshots.
         complete_until: the last time at which it knew that it had every record, or 0.
+        is_outdated: another cell knows of records that the logs lack.
     """
 
     lacks_log: bool = False
     has_read_records: bool = True
     is_founder: bool = False
     complete_until: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class DataLoss:
-    """What a person needs to know after a majority of the log servers have lost their files.
-
-    Attributes:
-        absent_nodes: the nodes with a log server, and the known survivors, that cannot be reached.
-        complete_until: a survivor has all that was acknowledged before this time. Anything later may be lost.
-        next_node: the survivor that takes the request to continue, or None if the cluster cannot continue now.
-    """
-
-    empty_nodes: list[int]
-    surviving_nodes: list[int]
-    absent_nodes: list[int]
-    complete_until: int | None
-    next_node: int | None
-
-    def count_from(self, first_node: int) -> DataLoss:
-        """Return the loss with the ids that its cell's nodes have in the whole cluster."""
-        return DataLoss(
-            [first_node + node_id for node_id in self.empty_nodes],
-            [first_node + node_id for node_id in self.surviving_nodes],
-            [first_node + node_id for node_id in self.absent_nodes],
-            self.complete_until,
-            None if self.next_node is None else first_node + self.next_node,
-        )
+    is_outdated: bool = False
 
 
 class Census:
@@ -97,17 +73,23 @@ class Census:
         return self._layout.replicas - len(self.absent_nodes) - len(self._empty) >= self._layout.majority
 
     def find_loss(self) -> DataLoss | None:
-        """Describe the loss, if it is certain that a majority of the log servers have lost their files."""
-        if len(self._empty) < self._layout.majority or self.may_begin:
+        """Describe the loss, if it is certain that most log servers have lost their files, or have outdated ones."""
+        outdated = {node_id for node_id, report in self._reports.items() if report.is_outdated}
+        are_most_empty = len(self._empty) >= self._layout.majority
+        if not (are_most_empty or outdated) or self.may_begin:
             return None
         if self.absent_nodes and not self._surviving:
             # The cluster may be new, or its founder may still be preparing its data.
             return None
         complete_until = max(report.complete_until for report in self._reports.values())
         absent = sorted({*self.absent_nodes, *self._known_survivors} - self._reports.keys())
+        have_all_stopped = are_most_empty or outdated.union(self._empty) == self._reports.keys()
         # Nodes without a log server go first. They are heard only for as long as a survivor's log server runs.
-        if self._surviving and not absent:
+        if self._surviving and not absent and have_all_stopped:
             next_node = self._surviving[-1]
         else:
             next_node = None
+        if outdated:
+            # The nodes may have taken an older copy for complete.
+            return DataLoss(self._empty, self._surviving, absent, None, next_node, is_outdated=True)
         return DataLoss(self._empty, self._surviving, absent, complete_until or None, next_node)

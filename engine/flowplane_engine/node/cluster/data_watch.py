@@ -4,23 +4,19 @@ from __future__ import annotations
 
 import logging
 from contextlib import suppress
-from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.node.cluster.census import Census, DataLoss, DataReport
+from flowplane_engine.node.cluster.census import Census, DataReport
 from flowplane_engine.node.cluster.heartbeats import TICK_SECONDS
-from flowplane_engine.node.management_server import NOT_READY, json_response
+from flowplane_engine.node.partitions.data_loss import DataLoss, LossDecision
 from flowplane_engine.storage.continuation import COMPLETE_FILE, Continuation
 from flowplane_engine.storage.conversion import Conversion
-from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
     from flowplane_engine.node.cluster.heartbeats import Peers
     from flowplane_engine.node.cluster.replica import ClusterReplica
-    from flowplane_engine.node.management_server import Query
-    from flowplane_engine.node.server.http import HttpResponse
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.support.idling import Idling
 
@@ -33,7 +29,7 @@ class DataWatch:
     """What this node knows about its own data and that of the others.
 
     Attributes:
-        lacks_log, is_founder: as in `DataReport`.
+        lacks_log, is_founder, is_outdated: as in `DataReport`.
         waiting_peers: the reports of nodes that send no heartbeats, because they reach no log server.
     """
 
@@ -44,8 +40,7 @@ class DataWatch:
         self._replicas = replicas
         self._peers = peers
         self._requires_data = requires_data
-        self._continuation = Continuation(folder.path)
-        self._is_decided = False
+        self.decision = LossDecision(folder, self.find_loss, self._save_memory)
         self._known_survivors: set[int] = set()
         self._stored_at = 0
         self._complete_until = 0
@@ -54,13 +49,16 @@ class DataWatch:
             if folder.layout.has_log_server:
                 self._complete_until = int((folder.path / COMPLETE_FILE).read_bytes())
         self.lacks_log = False
-        self.is_founder = bool(Conversion(folder.path).step) or self._continuation.is_prepared
+        self.is_founder = bool(Conversion(folder.path).step) or Continuation(folder.path).is_prepared
+        self.is_outdated = False
         self.waiting_peers: dict[int, DataReport] = {}
 
     def describe(self) -> DataReport:
         """Return this node's report."""
         has_read_records = not self.is_founder and any(replica.log.was_read for replica in self._replicas)
-        return DataReport(self.lacks_log, has_read_records, self.is_founder, self._complete_until)
+        # The logs of an emptied cell have no records, but must be replaced like any outdated ones.
+        has_read_records |= self.is_outdated
+        return DataReport(self.lacks_log, has_read_records, self.is_founder, self._complete_until, self.is_outdated)
 
     def note_complete(self, time: int) -> None:
         """Record that this node has all that was acknowledged before a time."""
@@ -108,31 +106,13 @@ class DataWatch:
             CannotRun: a person has decided to continue, which the node's next start carries out.
         """
         was_lost = False
-        while not self._is_decided:
+        while True:
+            self.decision.exit_if_decided()
             loss = self.find_loss()
             if loss is not None and not was_lost:
                 logger.error("majority_lost empty_nodes=%s surviving_nodes=%s", loss.empty_nodes, loss.surviving_nodes)
             was_lost = loss is not None
             await idling.pause(TICK_SECONDS)
-        raise CannotRun(Problem.CONTINUING, "Start this node again. The cluster then continues without the lost data.")
-
-    async def decide_to_continue(self, _: Query) -> HttpResponse:
-        """Answer `POST /continue`."""
-        node_id = self._folder.layout.cluster_node_id
-        if self._is_decided or self._continuation.is_prepared:
-            return json_response({"node_id": node_id})
-        if (loss := self.find_loss()) is None:
-            return json_response({"error": "nothing_lost", "node_id": None}, HTTPStatus.CONFLICT)
-        if loss.next_node != node_id:
-            return json_response({"error": _explain_refusal(loss), "node_id": loss.next_node}, HTTPStatus.CONFLICT)
-        try:
-            self._save_memory()
-            self._continuation.decide(self._folder.last_positions, is_last=loss.surviving_nodes == [node_id])
-        except OSError as error:
-            logger.error("decision_not_stored reason=%s", error.strerror)
-            return NOT_READY
-        self._is_decided = True
-        return json_response({"node_id": node_id})
 
     def _save_memory(self) -> None:
         """Save the states in memory, which may have records that this node's log server never got. Raises `OSError`."""
@@ -140,11 +120,3 @@ class DataWatch:
             files = self._folder.kept_states_of(replica.id)
             if replica.is_loaded and replica.log.last_position > max(files.positions, default=0):
                 files.save(replica.log.last_position, replica.partition.engine.list_tables)
-
-
-def _explain_refusal(loss: DataLoss) -> str:
-    if loss.absent_nodes:
-        return "nodes_absent"
-    if loss.surviving_nodes:
-        return "another_node_first"
-    return "nothing_survives"

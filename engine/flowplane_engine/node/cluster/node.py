@@ -31,7 +31,8 @@ from flowplane_engine.node.cluster.succession import Succession
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.management_server import declare_route
 from flowplane_engine.node.partitions.capacity import Shortage
-from flowplane_engine.node.partitions.node import Node
+from flowplane_engine.node.partitions.data_loss import MAJORITY_LOST
+from flowplane_engine.node.partitions.node import DataCheck, Node
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, ViewReport
 from flowplane_engine.storage.layout import FORMAT
@@ -126,7 +127,20 @@ class ClusterNode(Node):
     @property
     def has_current_state(self) -> bool:
         """See `Node`."""
+        return self.has_read_logs and self.data_check is DataCheck.PASSED
+
+    @property
+    def has_read_logs(self) -> bool:
+        """See `Node`."""
         return all(replica.is_current for replica in self._list_needed()) and self._is_settled
+
+    def set_data_check(self, result: DataCheck) -> None:
+        """See `Node`. The others hear of it at once."""
+        super().set_data_check(result)
+        self._data.is_outdated = result is DataCheck.FAILED
+        for replica in self.replicas.values():
+            replica.may_lead = result is DataCheck.PASSED
+        self._has_news.set()
 
     @property
     def is_cut_off(self) -> bool:
@@ -142,7 +156,7 @@ class ClusterNode(Node):
     def problem(self) -> str:
         """See `Node`."""
         if self._data.find_loss() is not None:
-            return "majority_lost"
+            return MAJORITY_LOST
         if any(replica.kept.position is not None for replica in self.replicas.values()):
             return "log_lost_records"
         for replica in self.replicas.values():
@@ -179,7 +193,7 @@ class ClusterNode(Node):
         """See `Node`."""
         return [
             declare_route("POST", "/salvage", self._salvage, since="1.1.0"),
-            declare_route("POST", "/continue", self._data.decide_to_continue, since="1.8.0"),
+            declare_route("POST", "/continue", self._data.decision.decide_to_continue, since="1.8.0"),
         ]
 
     def describe_rebuild(self) -> RebuildStatus:

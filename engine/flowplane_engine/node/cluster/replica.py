@@ -48,6 +48,7 @@ class ClusterReplica(Replica):
         term: the position of the record with which this node took over; 0 unless it leads.
         is_current: since it was last loaded, the state has reached the log's end.
         is_loaded: the state is a snapshot's or later, so `log.last_position` is where a new log would begin.
+        may_lead: false while the node's `data_check` has not passed.
         lack: the resource or permission without which the state cannot be loaded.
         report_change: tells the other nodes at once that this node has taken over or given up.
         fetch_snapshot: copies a peer's snapshot, and returns whether that has worked.
@@ -65,6 +66,7 @@ class ClusterReplica(Replica):
         self.watch = LogWatch(log)
         self.kept = KeptState(folder.kept_states_of(partition), self.snapshots, log)
         self.term = 0
+        self.may_lead = True
         self.is_current = False
         self.is_loaded = False
         self.lack: Problem | None = None
@@ -79,7 +81,7 @@ class ClusterReplica(Replica):
 
     def describe(self) -> ReplicaReport:
         """Return this replica's part of a heartbeat."""
-        can_lead = self.is_current and not self.watch.doubts
+        can_lead = self.may_lead and self.is_current and not self.watch.doubts
         archived = self.snapshotting.archived_position
         return ReplicaReport(
             self.log.known_position, can_lead, self.term, *self._snapshot_positions, self.kept.position, archived
@@ -100,6 +102,8 @@ class ClusterReplica(Replica):
         """Tell this replica how far other nodes have got, and whether it should take over."""
         self._highest_position = highest_position
         self._should_lead = should_lead
+        if not self.may_lead:
+            self.step_down()
         if self._is_lagging and not self.log.is_appending:
             # Another node may have led in between without this node hearing of it. An idle leader would never notice
             # that, and would miss its timers.

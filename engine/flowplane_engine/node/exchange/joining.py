@@ -2,36 +2,35 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
 
-from flowplane_engine.node.cells.links import keep_links
+from flowplane_engine.node.cells.links import ask_for_reports, keep_links
 from flowplane_engine.node.cells.other_cells import LOST_LINK_TOPIC
 from flowplane_engine.node.cluster.identity import make_link_identity
-from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.exchange.job_offers import JobOffers
+from flowplane_engine.node.exchange.loss_watch import LossWatch
 from flowplane_engine.node.exchange.outages import watch_outages
 from flowplane_engine.node.exchange.receiving import ShipmentReceiver
 from flowplane_engine.node.exchange.reporting import CellReporter
 from flowplane_engine.node.exchange.sending import OutboxSender
 from flowplane_engine.node.exchange.shipments import FLUSH_TOPIC, SHIPMENT_TOPIC, decode_flush, decode_shipment, encode
-from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.settings import CellSettings
+    from flowplane_engine.storage.known_states import KnownStates
     from flowplane_engine.storage.versions import Origin
-
-_LOST_DATA: Final = "This cell has had data, but is empty now. Reattach its volumes, or restore a backup."
 
 
 class CellExchange:
     """Connects a node's partitions with those of the other cells."""
 
-    def __init__(self, node: Node, settings: CellSettings, origin: Origin, *, may_be_emptied: bool) -> None:
-        """`may_be_emptied` lets a cell that has lost all of its data go on without it."""
+    def __init__(self, node: Node, settings: CellSettings, origin: Origin, known: KnownStates) -> None:
         self._node = node
-        self._may_be_emptied = may_be_emptied
-        self._has_lost_data = False
+        self._losses = LossWatch(node, known)
         self._links = settings.links
         self._identity_file = make_link_identity(settings.secret, node.layout, origin)
         self._receivers = {replica.id: ShipmentReceiver(node, replica) for replica in node.replicas.values()}
@@ -40,7 +39,9 @@ class CellExchange:
         JobOffers(node)
         watch_outages(node)
         assert node.relay is not None
-        self._senders = {replica.id: OutboxSender(node, replica) for replica in node.replicas.values()}
+        self._senders = {
+            replica.id: OutboxSender(node, replica, self._losses.note_divergence) for replica in node.replicas.values()
+        }
         node.relay.senders = self._senders
         node.relay.receivers = self._receivers
         node.cells.serve(SHIPMENT_TOPIC, self._receive)
@@ -52,20 +53,27 @@ class CellExchange:
         layout = self._node.layout
         own = self._links[self._node.cells.own_id]
         earlier = self._links[: layout.first_node]
-        await keep_links(self._node.cells, own.for_listening, earlier, self._identity_file, self._check_data)
-
-    def _check_data(self) -> None:
-        if self._has_lost_data:
-            raise CannotRun(Problem.DATA_DAMAGED, _LOST_DATA)
+        others = (*earlier, *self._links[layout.first_node + layout.replicas :])
+        tasks = [
+            asyncio.create_task(keep_links(self._node.cells, own.for_listening, earlier, self._identity_file)),
+            asyncio.create_task(self._losses.run(partial(ask_for_reports, others, self._identity_file))),
+        ]
+        try:
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            done.pop().result()
+        finally:
+            linking, watching = tasks
+            # The links are cancelled only once, because they still send their last responses.
+            linking.cancel()
+            await cancel_all([watching])
+            await asyncio.wait([linking])
 
     async def _receive(self, content: bytes) -> bytes:
         shipment = decode_shipment(content)
         receiver = self._receivers[shipment.receiver]
-        # A new cell must be allowed to start empty, so only the first cell can tell that it has had data before.
-        if not self._may_be_emptied and receiver.reveals_loss(shipment):
-            self._has_lost_data = True
-        if self._has_lost_data:
-            raise Unavailable(_LOST_DATA)
+        # A node of release 1.8.0 remembers no states, so only its shipments can reveal a loss.
+        if receiver.reveals_loss(shipment):
+            self._losses.note_divergence(shipment.receiver)
         return encode(await receiver.receive(shipment))
 
     async def _flush(self, content: bytes) -> bytes:

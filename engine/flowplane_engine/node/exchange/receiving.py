@@ -73,7 +73,7 @@ class ShipmentReceiver:
         return True
 
     def reveals_loss(self, shipment: Shipment) -> bool:
-        """Return whether an added partition is empty, although the first one has had its confirmations.
+        """Return whether this partition is empty, although the first one has had its confirmations.
 
         A salvage skips keys, so a partition whose loss a person has accepted does not count as empty.
         """
@@ -81,8 +81,7 @@ class ShipmentReceiver:
         state = replica.state
         if shipment.sender != FIRST_PARTITION or not shipment.after or not replica.partition.accepts_commands:
             return False
-        is_empty = not state.received.get(FIRST_PARTITION) and state.last_key == replica.id << PARTITION_SHIFT
-        return is_empty and replica.id > state.message_partitions
+        return not state.received.get(FIRST_PARTITION) and state.last_key == replica.id << PARTITION_SHIFT
 
     async def receive(self, shipment: Shipment) -> ShipmentReceipt:
         """Carry out all of a shipment, or nothing if earlier requests are missing.

@@ -19,6 +19,8 @@ from flowplane_engine.node.partitions.relay import DELIVERY_SECONDS
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.partitions.replica import Replica
 
@@ -46,7 +48,9 @@ class _Shipping:
 class OutboxSender:
     """Keeps one shipment to each receiver in flight, so the requests of a busy partition share a shipment."""
 
-    def __init__(self, node: Node, replica: Replica) -> None:
+    def __init__(self, node: Node, replica: Replica, report_loss: Callable[[int], None]) -> None:
+        """`report_loss` gets this partition if a receiver knows requests that its log lacks."""
+        self._report_loss = report_loss
         self._cells = node.cells
         self._layout = node.layout
         self._replica = replica
@@ -190,12 +194,12 @@ class OutboxSender:
         engine = partition.engine
         receiver = shipment.receiver
         outbox = engine.state.outboxes[receiver]
-        # A cell that was started with an empty folder counts from 1 again, and the receiver has skipped its requests.
-        has_lost_data = receipt.received > outbox.sent and Renumber() not in outbox.pending
-        if not has_lost_data:
-            # Higher numbers in the receipt may be those of requests that a salvage has discarded.
-            partition.execute(engine.confirm_delivery, receiver, shipment.after + len(shipment.requests))
-        if has_lost_data or (outbox.pending and isinstance(outbox.pending[0], Renumber)):
+        if receipt.received > outbox.sent and Renumber() not in outbox.pending:
+            self._report_loss(shipment.sender)
+            raise NotLeader
+        # Higher numbers in the receipt may be those of requests that a salvage has discarded.
+        partition.execute(engine.confirm_delivery, receiver, shipment.after + len(shipment.requests))
+        if outbox.pending and isinstance(outbox.pending[0], Renumber):
             logger.warning("requests_renumbered sender=%d receiver=%d", shipment.sender, receiver)
             partition.execute(engine.renumber_requests, receiver, receipt.received, receipt.format)
             await partition.wait_for_disk()

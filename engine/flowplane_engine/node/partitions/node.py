@@ -9,6 +9,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from contextlib import contextmanager
 from dataclasses import replace
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.state.formats import LATEST_FORMAT, OUTAGES_FORMAT
@@ -45,6 +46,14 @@ if TYPE_CHECKING:
     from flowplane_engine.support.clock import EngineClock
 
 _SNAPSHOT_CHECK_SECONDS: Final = 1.0
+
+
+class DataCheck(Enum):
+    """Whether a cell's logs have all that the other cells know of. A node serves only once this has passed."""
+
+    PENDING = auto()
+    PASSED = auto()
+    FAILED = auto()
 
 
 class Node(ABC):
@@ -89,6 +98,7 @@ class Node(ABC):
         self.ready_jobs = ReadyJobs(replicas, RemoteJobs(self.cells, clock.read_ms))
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.freeze = FreezeSwitch(replicas.values(), folder, self.tracing)
+        self.data_check = DataCheck.PASSED
         self.replaced_by = 0
         self.hear_of_owner: Callable[[int], None] = lambda _: None
         self.address = ("", 0)
@@ -137,6 +147,18 @@ class Node(ABC):
     def stop(self) -> None:
         """Write the open batches and let `run` return."""
 
+    @property
+    @abstractmethod
+    def has_read_logs(self) -> bool:
+        """Whether this node has read every log to its end, even if it does not serve yet."""
+
+    def set_data_check(self, result: DataCheck) -> None:
+        """Let this node lead, or make it give up its partitions."""
+        self.data_check = result
+        for replica in self.replicas.values():
+            if result is DataCheck.FAILED and replica.partition.accepts_commands:
+                replica.partition.stop("This cell has lost data, and has stopped. An operator must act.")
+
     def halt(self, owner: int) -> None:
         """Run nothing more, because the cluster runs elsewhere."""
         self.replaced_by = owner
@@ -175,7 +197,7 @@ class Node(ABC):
         return RebuildStatus()
 
     def describe_loss(self) -> dict[str, object] | None:
-        """Return what is left if a majority of a cluster's log servers have lost their files, or else None."""
+        """Return what is left if this cell has lost acknowledged data, or else None."""
         return None
 
     @abstractmethod

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.paging.page_rows import PagesFailed
+from flowplane_engine.node.management_server import declare_route
+from flowplane_engine.node.partitions.data_loss import MAJORITY_LOST, DataLoss, LossDecision
 from flowplane_engine.node.partitions.failed_commands import MemoryInvalid
-from flowplane_engine.node.partitions.node import Node
+from flowplane_engine.node.partitions.node import DataCheck, Node
 from flowplane_engine.node.partitions.replica import Replica, loading
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import AnotherWriter, LogDamaged, LogUnavailable
@@ -18,6 +21,7 @@ from flowplane_engine.support.exit_codes import Problem
 from flowplane_engine.support.file_errors import find_lack
 
 if TYPE_CHECKING:
+    from flowplane_engine.node.management_server import Routes
     from flowplane_engine.node.partitions.capacity import Capacity
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.client import LogAccess, LogClient
@@ -26,6 +30,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
+_CHECK_POLL_SECONDS: Final = 0.05
 
 
 class SingleNode(Node):
@@ -37,6 +42,8 @@ class SingleNode(Node):
         replicas = {partition: Replica(log, folder, clock, capacity) for partition, log in self._logs.logs.items()}
         super().__init__(folder, replicas, clock, capacity)
         self._problem: Problem | None = None
+        self._has_read_logs = False
+        self._decision = LossDecision(folder, self._find_loss)
         self.growth.aim_for(max(replicas))
 
     @property
@@ -45,8 +52,35 @@ class SingleNode(Node):
         return all(replica.partition.is_leading for replica in self.replicas.values())
 
     @property
+    def has_read_logs(self) -> bool:
+        """See `Node`."""
+        return self._has_read_logs
+
+    @property
+    def routes(self) -> Routes:
+        """See `Node`. Only another cell can tell that a single node has lost data."""
+        if self.layout.cells == 1:
+            return []
+        return [declare_route("POST", "/continue", self._decision.decide_to_continue, since="1.8.0")]
+
+    def describe_loss(self) -> dict[str, object] | None:
+        """See `Node`."""
+        loss = self._find_loss()
+        if loss is None:
+            return None
+        return asdict(loss)
+
+    def _find_loss(self) -> DataLoss | None:
+        if self.data_check is not DataCheck.FAILED:
+            return None
+        node_id = self.layout.cluster_node_id
+        return DataLoss([], [node_id], [], None, node_id, is_outdated=True)
+
+    @property
     def problem(self) -> str:
         """See `Node`."""
+        if self.data_check is DataCheck.FAILED:
+            return MAJORITY_LOST
         if self._problem:
             return self._problem.code
         return ""
@@ -94,6 +128,9 @@ class SingleNode(Node):
         try:
             await self._load()
             self._problem = None
+            while self.data_check is not DataCheck.PASSED and not self._is_stopping:
+                await asyncio.sleep(_CHECK_POLL_SECONDS)
+                self._decision.exit_if_decided()
             if not self._is_stopping:
                 self._folder.mark_proven()
                 await self._lead_all()
@@ -111,6 +148,7 @@ class SingleNode(Node):
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def _load(self) -> None:
+        self._has_read_logs = False
         for replica in self.replicas.values():
             replica.forget()
         with loading():
@@ -121,6 +159,7 @@ class SingleNode(Node):
         self._logs.confirm_intact()
         for replica, replay in zip(self.replicas.values(), replays, strict=True):
             replica.adopt(replay)
+        self._has_read_logs = True
 
     async def _lead_all(self) -> None:
         """Lead all partitions until one of them ends. They share the log server, so they are loaded together."""
@@ -131,7 +170,7 @@ class SingleNode(Node):
 
     async def _lead(self, replica: Replica) -> None:
         try:
-            if not self._is_stopping:
+            if not self._is_stopping and self.data_check is DataCheck.PASSED:
                 await replica.lead()
                 await replica.snapshotting.take_last(replica.partition.engine)
         finally:

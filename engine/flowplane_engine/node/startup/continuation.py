@@ -3,21 +3,26 @@
 from __future__ import annotations
 
 import logging
+from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING
 
 import uvloop
 from msgspec.structs import replace
 
-from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes
+from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes, repeat_additions
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
 from flowplane_engine.node.backup.restoring import restore_erasures
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
+from flowplane_engine.storage.known_states import KnownStates
+from flowplane_engine.storage.log.errors import LogUnavailable
+from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import RecordNotApplied
 from flowplane_engine.storage.salvage import apply_stored_records, count_keys_since, count_lost_keys
+from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.file_errors import find_lack
 from flowplane_engine.support.files import sync
@@ -26,7 +31,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.storage.continuation import Decision
     from flowplane_engine.storage.folder import DataFolder
-    from flowplane_engine.storage.versions import DataVersions
 
 logger = logging.getLogger(__name__)
 
@@ -39,8 +43,9 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
     """
     uvloop.run(restore_erasures(versions, settings))
     try:
+        known_states = KnownStates(folder)
         for partition in folder.layout.partition_ids:
-            _save_what_is_left(folder, partition, settings, decision)
+            _save_what_is_left(folder, partition, settings, decision, known_states)
     except (RecordNotApplied, UnknownRecord, PagesFailed) as error:
         if find_lack(error):
             raise
@@ -61,7 +66,31 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
     Continuation(folder.path).mark_prepared()
 
 
-def _save_what_is_left(folder: DataFolder, partition: int, settings: Settings, decision: Decision) -> None:
+def create_single_logs(folder: DataFolder, settings: Settings) -> None:
+    """Finish a single node's continuation. The nodes of a cluster create their logs together. Safe to repeat.
+
+    Raises:
+        CannotRun, OSError: the next start tries again.
+    """
+    # An interrupted start may have created some of the logs, which have no events yet.
+    DataVersions(folder.path).delete(folder.log)
+    states = {}
+    with ExitStack() as stack:
+        for partition in folder.layout.partition_ids:
+            paging = Paging(folder.snapshots_of(partition), partition, folder.layout, settings.memory_limit_bytes)
+            replay = stack.enter_context(closing(paging)).start_replay()
+            states[partition] = SavedState(replay.position, replay.engine)
+        try:
+            uvloop.run(create_logs(folder, states))
+        except LogUnavailable as error:
+            raise CannotRun(Problem.LOG_SERVER_FAILED, f"The new logs cannot be created: {error}.") from error
+    Continuation(folder.path).finish()
+    logger.warning("continued_after_loss")
+
+
+def _save_what_is_left(
+    folder: DataFolder, partition: int, settings: Settings, decision: Decision, known_states: KnownStates
+) -> None:
     snapshots = folder.snapshots_of(partition)
     paging = Paging(snapshots, partition, folder.layout, settings.memory_limit_bytes)
     replay = paging.start_replay()
@@ -73,13 +102,18 @@ def _save_what_is_left(folder: DataFolder, partition: int, settings: Settings, d
             replay = paging.start_from(kept)
         state = replay.engine.state
         logger.warning("continuing_after_loss partition=%d position=%d known=%d", partition, replay.position, known)
+        reported = known_states.find(partition)
+        repeat_additions(state, max((it.partitions for it in known_states.by_partition.values()), default=0))
         # Without any record, the keys may have been given out at any time since this folder was created.
-        known_until = state.now or int((folder.path / "node.lock").stat().st_mtime * 1000)
-        state.last_key += count_keys_since(known_until) + count_lost_keys(0)
+        created_at = int((folder.path / "node.lock").stat().st_mtime * 1000)
+        known_until = min(filter(None, (state.now, reported.time)), default=created_at)
+        state.last_key = max(state.last_key, reported.last_key) + count_keys_since(known_until) + count_lost_keys(0)
         mark_salvaged_outboxes(state.outboxes, folder.layout.partition_ids)
         # The gap in the history ends at the snapshot's time, and must cover all that may be lost.
         state.now = max(state.now, decision.at)
-        replay.skip_to(replay.position + SKIPPED_POSITIONS)
+        # An older copy may be from before earlier continuations, whose positions it must skip too.
+        missed_skips = max(round((reported.position - replay.position) / SKIPPED_POSITIONS), 0)
+        replay.skip_to(replay.position + (1 + missed_skips) * SKIPPED_POSITIONS)
         folder.raise_format(state.format)
         snapshots.set_damaged_aside()
         snapshots.save(replay.position, replay.engine.list_tables)

@@ -98,6 +98,10 @@ def _prepare(folder: DataFolder, versions: DataVersions, settings: Settings) -> 
         from flowplane_engine.node.startup.continuation import prepare_continuation  # noqa: PLC0415
 
         prepare_continuation(folder, versions, settings, decision)
+    if not folder.layout.is_cluster and Continuation(folder.path).is_prepared:
+        from flowplane_engine.node.startup.continuation import create_single_logs  # noqa: PLC0415
+
+        create_single_logs(folder, settings)
 
 
 def _join_timeline(versions: DataVersions, origin: Origin) -> None:

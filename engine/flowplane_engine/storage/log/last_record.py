@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import mmap
-import os
 import struct
 from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.support.files import map_file
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -49,12 +50,5 @@ class LastRecord:
 
 def open_last_records(path: Path, partitions: range) -> dict[int, LastRecord]:
     """Return each partition's entry in a file, which is created if it is missing."""
-    size = len(partitions) * _ENTRY.size
-    file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
-    try:
-        # Write real bytes: filling a sparse file through mmap would crash the process on a full disk.
-        os.write(file, bytes(max(size - os.fstat(file).st_size, 0)))
-        entries = mmap.mmap(file, size)
-    finally:
-        os.close(file)
+    entries = map_file(path, len(partitions) * _ENTRY.size)
     return {partition: LastRecord(entries, index * _ENTRY.size) for index, partition in enumerate(partitions)}

@@ -9,6 +9,7 @@ from flowplane_engine.storage.layout import Layout
 from flowplane_engine.support.exit_codes import CannotRun
 from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
 from tests.node.cells.cells import Cells
+from tests.node.cluster.lost_disks import decide_to_continue, wait_for_refusal
 
 RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
 
@@ -99,11 +100,12 @@ def test_a_new_cell_that_has_served_does_not_start_empty_again(tmp_path):
         assert node.stop() == 0
         shutil.rmtree(node.folder)
 
-        # The second start is that after Flowplane has recorded the cell, and finds the folder of the first.
-        for option in ("--new-cell", "--require-data"):
-            cluster.launch(1, option, "yes")
-            assert node.wait() == 6
-            assert "has had data, but is empty now" in node.errors.splitlines()[-1]
+        # The last start is that after Flowplane has recorded the cell, and finds the folder of the others.
+        for options in ([], ["--new-cell", "yes"], ["--require-data", "yes"]):
+            node.kill()
+            cluster.launch(1, *options)
+            wait_for_refusal(cluster.cell(2), next_node=1)
 
+        decide_to_continue(cluster, 1)
         cluster.start(1)
         cluster.wait_until(lambda: partition_of_key(cluster.create({"order": "b"})) == 2)

@@ -1,7 +1,6 @@
 """While a cell is down, the others serve their instances, and nothing is lost when it returns."""
 
 import json
-import shutil
 
 import grpc
 import pytest
@@ -13,6 +12,7 @@ from tests.node.cells.cells import Cells
 from tests.node.damage import crash, cut_in_record
 from tests.node.process import has_unhandled_failure, run_command
 from tests.node.rest.client import Rest, assert_refused
+from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
 
@@ -175,16 +175,31 @@ def test_a_salvaged_cell_gets_what_it_has_lost_and_its_new_requests_are_not_take
     assert partition_of_key(cluster.create_on(2, process_id="later")) == 2
 
 
-def test_a_cell_that_was_started_empty_gets_the_definitions_and_subscriptions_again(cluster):
-    start_orders(cluster, range(3), on=2, home=1)
-    orders = start_orders(cluster, range(2), on=1, home=2)
-    crash(cluster.nodes[1])
-    shutil.rmtree(cluster.nodes[1].folder)
+def limit_jobs(client, job_type, count):
+    return client.request("POST", "job-limits", json={"type": job_type, "concurrent_jobs": count})
 
-    cluster.start_cell(2)
 
-    pay(cluster, orders)
-    assert list_paid(cluster, orders) == orders
+def test_a_healthy_cell_keeps_a_share_of_a_job_limit_or_reports_its_starved_jobs(tmp_path):
+    with Cells(tmp_path, "--view", "yes") as cluster, ViewClient(cluster.nodes[0].port) as client:
+        cluster.deploy(process(start(), service_task("work", "=type"), end()))
+        for job_type, count in (("shared", 5), ("scarce", 1)):
+            limit_jobs(client, job_type, count).raise_for_status()
+            for _ in range(8):
+                cluster.create_on(2, {"type": job_type})
+        cluster.kill_cell(2)
+        for job_type in ("shared", "scarce") * 3:
+            cluster.create_on(1, {"type": job_type})
+
+        def list_starved():
+            stalls = client.request("GET", "stalls").json().get("items", [])
+            return [(it["summary"], it["count"]) for it in stalls if "job limit" in it["subject"]]
+
+        assert len(cluster.poll("shared")) == 1
+        assert cluster.poll("scarce") == []
+        assert cluster.wait_until(list_starved) == [("The job limit of “scarce” waits for a cell", 3)]
+        assert_refused(limit_jobs(client, "scarce", 1000), 503, "is stored")
+        assert len(cluster.poll("scarce")) == 3
+        cluster.wait_until(lambda: not list_starved())
 
 
 def test_cells_of_three_nodes_follow_each_others_leaders(tmp_path):

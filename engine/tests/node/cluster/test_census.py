@@ -1,7 +1,8 @@
 """When empty log servers may begin new logs, and when a cluster has lost its majority."""
 
 import pytest
-from flowplane_engine.node.cluster.census import Census, DataLoss, DataReport
+from flowplane_engine.node.cluster.census import Census, DataReport
+from flowplane_engine.node.partitions.data_loss import DataLoss
 from flowplane_engine.storage.layout import Layout
 
 EMPTY = DataReport(lacks_log=True, has_read_records=False)
@@ -10,6 +11,7 @@ WHOLE = DataReport(complete_until=7)
 ONLY_SNAPSHOTS = DataReport(lacks_log=True, complete_until=9)
 FOUNDER = DataReport(lacks_log=True, has_read_records=False, is_founder=True)
 EARLIER_RELEASE = DataReport()
+OUTDATED = DataReport(complete_until=7, is_outdated=True)
 ABSENT = None
 
 
@@ -56,3 +58,21 @@ def test_five_log_servers_continue_only_with_every_survivor():
     assert find_loss(EMPTY, WHOLE, WHOLE).next_node == 4
     assert find_loss(EMPTY, WHOLE, FOUNDER).next_node == 3
     assert find_loss(EMPTY, FOUNDER, FOUNDER) is None
+
+
+@pytest.mark.parametrize(
+    ("nodes", "next_node"),
+    [
+        ((OUTDATED, OUTDATED, OUTDATED), 2),
+        ((OUTDATED, OUTDATED, FOUNDER), 1),
+        ((OUTDATED, FOUNDER, FOUNDER), 0),
+        ((OUTDATED, OUTDATED, WHOLE), None),
+        ((OUTDATED, OUTDATED, ABSENT), None),
+    ],
+)
+def test_an_outdated_cell_continues_node_by_node_once_all_have_stopped(nodes, next_node):
+    loss = take_census(nodes, requires_data=True).find_loss()
+
+    assert loss.is_outdated
+    assert loss.complete_until is None
+    assert loss.next_node == next_node

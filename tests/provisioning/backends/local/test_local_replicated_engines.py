@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import subprocess
 import time
 from dataclasses import replace
 from unittest.mock import patch
@@ -18,6 +19,7 @@ from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stopping import kill_node
 from provisioning.domain.spec import BackupRef, DesiredData, Lifecycle, TaskState
 from provisioning.errors import RegionUnreachable
+from provisioning.models import Size
 from provisioning.planner import DiscardPrevious, next_action
 from tenants.models import AuditEvent
 from tests.operator_site.operators import act
@@ -151,21 +153,53 @@ def test_a_suspended_cluster_resumes_without_its_secret_and_one_nodes_folder(har
 
 
 @pytest.fixture
-def row(harness, alice, region):
-    """A new cluster of three nodes in the database, which the reconciler runs in the local region."""
-    created = services.create_cluster(actor=alice.actor, request=cluster_request(size="resilient")).cluster
+def row(request, harness, alice, region):
+    """A new cluster in the database, which the reconciler runs in the local region. The parameter is its size."""
+    numbers = {"cells": 2, "nodes": 2, "partitions": 2, "replication_factor": 1}
+    Size.objects.create(slug="two-cells", name="Two cells", memory_mib=640, disk_mib=1024, **numbers)
+    size = getattr(request, "param", "resilient")
+    created = services.create_cluster(actor=alice.actor, request=cluster_request(size=size)).cluster
     with patch.object(executor, "backend_of", return_value=harness.backend):
         yield created
     harness.backend.delete(created.pk, fencing_token=reloaded(created).fencing_token)
 
 
-@pytest.mark.django_db
-def test_after_two_nodes_lost_their_data_an_operator_continues_from_the_third(harness, alice, row, ledger):
-    def has_phase(phase):
+@pytest.fixture
+def has_phase(alice, row):
+    def reconcile_and_compare(phase):
         time.sleep(0.5)
         reconcile_now(row)
         return selectors.cluster(alice.actor, row.pk).phase == phase
 
+    return reconcile_and_compare
+
+
+@pytest.mark.django_db
+@pytest.mark.parametrize("row", ["two-cells"], indirect=True)
+def test_a_cell_on_an_older_copy_stops_until_an_operator_continues(harness, row, has_phase, ledger):
+    wait_until(lambda: has_phase("healthy"))
+    cluster = selectors.desired_of(reloaded(row), lifecycle=Lifecycle.RUNNING)
+    node = harness.folder(cluster).node(1)
+    kill_node(node)
+    subprocess.run(["cp", "--archive", node.data, node.path / "copy"], check=True)
+    reconcile_now(row)
+    wait_until(lambda: has_phase("healthy"))
+    with client(harness, cluster) as engine:
+        retried(engine.deploy)
+    kill_node(node)
+    node.data.rename(node.path / "lost")
+    (node.path / "copy").rename(node.data)
+
+    wait_until(lambda: has_phase("unhealthy") and reloaded(row).data_loss)
+    assert "The data on node 1 is empty or an older copy" in act("cluster_continue", row).notes[0]
+    wait_until(lambda: has_phase("healthy"))
+
+    check(harness, cluster, ledger)
+    assert row.operations.get(kind="continue").state == "succeeded"
+
+
+@pytest.mark.django_db
+def test_after_two_nodes_lost_their_data_an_operator_continues_from_the_third(harness, row, has_phase, ledger):
     wait_until(lambda: has_phase("healthy"))
     cluster = selectors.desired_of(reloaded(row), lifecycle=Lifecycle.RUNNING)
     with client(harness, cluster) as engine:

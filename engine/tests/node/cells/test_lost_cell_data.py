@@ -1,0 +1,117 @@
+"""A cell that starts on empty folders or on older copies stops, and gives no key twice after a person's decision."""
+
+import shutil
+
+import pytest
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.known_states import KnownStates
+from tests.core.partitions import key_at
+from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.node.cells.cells import Cells
+from tests.node.cluster.lost_disks import decide_to_continue, wait_for_refusal
+from tests.node.process import has_unhandled_failure
+from tests.view.client import ViewClient
+
+pytestmark = pytest.mark.faults
+
+RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
+
+
+def copy_folders(cluster, cell):
+    for node_id in cluster.nodes_of(cell):
+        cluster.kill_machine(node_id)
+        copy = cluster.folder / f"copy-{node_id}"
+        shutil.copytree(cluster.nodes[node_id].folder, copy, ignore=shutil.ignore_patterns("*.sock"))
+    cluster.start_cell(cell)
+
+
+def lose_folders(cluster, cell):
+    """Start a cell on its copies if it has any, and otherwise on empty folders."""
+    position = cluster.nodes[cluster.nodes_of(cell)[0]].status()["position"]
+    witness = DataFolder(cluster.nodes[cluster.nodes_of(3 - cell)[0]].folder)
+    cluster.wait_until(lambda: KnownStates(witness).find(cell).position >= position)
+    for node_id in cluster.nodes_of(cell):
+        cluster.kill_machine(node_id)
+    for node_id in cluster.nodes_of(cell):
+        shutil.rmtree(cluster.nodes[node_id].folder)
+        if (copy := cluster.folder / f"copy-{node_id}").exists():
+            shutil.copytree(copy, cluster.nodes[node_id].folder)
+        cluster.launch(node_id)
+
+
+def continue_cell(cluster, cell):
+    for node_id in reversed(cluster.nodes_of(cell)):
+        assert wait_for_refusal(cluster.cell(cell), next_node=node_id)["is_outdated"]
+        decide_to_continue(cluster, node_id)
+        cluster.launch(node_id)
+    cluster.wait_until_healthy()
+
+
+def start_order(cluster, partition, number):
+    """Start an order whose message belongs to the other cell."""
+    order = key_at(3 - partition, 2, number)
+    return {cluster.create_on(partition, {"order": order}): order}
+
+
+@pytest.mark.parametrize(
+    ("lost", "replicas", "has_copy"),
+    [(1, 1, False), (1, 1, True), (2, 1, False), (2, 1, True), (1, 3, True), (2, 3, False)],
+)
+def test_a_cell_continues_only_after_a_decision(tmp_path, lost, replicas, has_copy):
+    with Cells(tmp_path, replicas=replicas) as cluster:
+        cluster.deploy(RECEIVE)
+        orders = {}
+        if has_copy:
+            orders |= start_order(cluster, lost, 0)
+            copy_folders(cluster, lost)
+        (lost_key,) = start_order(cluster, lost, 1)
+        orders |= start_order(cluster, 3 - lost, 0)
+
+        lose_folders(cluster, lost)
+        continue_cell(cluster, lost)
+
+        cluster.deploy(RECEIVE)
+        new = start_order(cluster, lost, 2)
+        assert min(new) > lost_key
+        for order in (orders | new).values():
+            cluster.publish("paid", order, message_id=order)
+        assert cluster.wait_for_jobs("pay", orders | new).keys() == (orders | new).keys()
+        assert not any(has_unhandled_failure(it.errors) for it in cluster.nodes.values()), cluster.errors()
+
+
+@pytest.mark.parametrize("has_copy", [False, True])
+def test_the_history_and_the_settings_go_on_after_each_of_two_losses(tmp_path, has_copy):
+    def change_retention(days):
+        with ViewClient(cluster.nodes[1].port) as client:
+            cluster.wait_until(lambda: client.request("PATCH", "retention", json={"completed_days": days}).is_success)
+
+    with Cells(tmp_path, "--view", "yes") as cluster:
+        if has_copy:
+            change_retention(40)
+            copy_folders(cluster, 1)
+        keys = []
+        for days in (50, 60, 70):
+            if keys:
+                lose_folders(cluster, 1)
+                continue_cell(cluster, 1)
+            cluster.deploy()
+            change_retention(days)
+            keys += [cluster.create_on(2), cluster.create_on(1)]
+
+        assert keys[1] < keys[3] < keys[5]
+        with ViewClient(cluster.nodes[1].port) as client:
+            assert set(map(int, client.keys())) == {*keys[::2], keys[5]}
+
+
+def test_a_first_cell_from_before_a_growth_continues_with_the_added_cell(tmp_path):
+    with Cells(tmp_path, cells=1) as cluster:
+        copy_folders(cluster, 1)
+        cluster.grow(2)
+        cluster.deploy(RECEIVE)
+
+        lose_folders(cluster, 1)
+        continue_cell(cluster, 1)
+
+        cluster.deploy(process(start(), end(), process_id="later"))
+        cluster.wait_until(lambda: partition_of_key(cluster.create(process_id="later")) == 2)

@@ -1,0 +1,95 @@
+"""A cell stops if another one knows a later state of it. `tests/node/cells` has the continuation, on real nodes."""
+
+import asyncio
+import shutil
+from copy import deepcopy
+from tempfile import mkdtemp
+
+import pytest
+from tests.simulation import faults
+from tests.simulation.cases import deploy
+from tests.simulation.cluster import simulate
+from tests.simulation.jobs import add_jobs
+
+both_cells = pytest.mark.parametrize("lost", [1, 2])
+
+
+def copy_volume(cell):
+    return shutil.copytree(cell.path, mkdtemp(dir=cell.path.parent), dirs_exist_ok=True), deepcopy(cell.disk.records)
+
+
+async def restart(cell, volume=None):
+    cell.kill()
+    if volume is not None:
+        folder, cell.disk.records = volume
+        shutil.rmtree(cell.path)
+        shutil.copytree(folder, cell.path)
+    cell.start()
+    await asyncio.sleep(10)
+
+
+async def outdate_volume(cluster, lost):
+    """Return a copy of a cell's volume that lacks one instance. No request between the cells tells of that one."""
+    await deploy(cluster, ["job"])
+    volume = copy_volume(cluster.cells[lost])
+    await add_jobs(cluster, lost, 1)
+    await asyncio.sleep(0.2)
+    return volume
+
+
+@both_cells
+def test_an_older_copy_writes_nothing_even_if_the_other_cell_has_restarted(lost):
+    async def scenario(cluster):
+        cell = cluster.cells[lost]
+        older = await outdate_volume(cluster, lost)
+        records = deepcopy(older[1])
+        cell.kill()
+        await restart(cluster.cells[3 - lost])
+
+        restarting = asyncio.create_task(restart(cell, older))
+        for _ in range(30):
+            await add_jobs(cluster, lost, 1)
+            await asyncio.sleep(0.02)
+        await restarting
+
+        assert cell.node.problem == "majority_lost"
+        assert cell.disk.records == records
+        assert await add_jobs(cluster, 3 - lost, 1)
+
+    simulate(scenario)
+
+
+@both_cells
+def test_a_cell_serves_again_with_its_current_volume(lost):
+    async def scenario(cluster):
+        cell = cluster.cells[lost]
+        older = await outdate_volume(cluster, lost)
+        current = copy_volume(cell)
+        await restart(cell, older)
+
+        await restart(cell, current)
+
+        assert cell.node.state == "serving"
+
+    simulate(scenario)
+
+
+@both_cells
+@pytest.mark.parametrize("later_instances", [0, 10])
+def test_an_older_copy_that_reached_nobody_stops_for_good_when_it_does(lost, later_instances):
+    async def scenario(cluster):
+        cell = cluster.cells[lost]
+        older = await outdate_volume(cluster, lost)
+        for _ in faults.cut_off(cluster, cell):
+            await restart(cell, older)
+            for _ in range(later_instances):
+                assert await add_jobs(cluster, lost, 1)
+        await asyncio.sleep(10)
+        assert not await add_jobs(cluster, lost, 1)
+
+        cluster.cells[3 - lost].kill()
+        await restart(cell)
+
+        assert cell.node.problem == "majority_lost"
+
+    simulate(scenario)
