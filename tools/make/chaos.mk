@@ -5,7 +5,7 @@
 chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
 	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases \
-		chaos-operations chaos-models chaos-nodes chaos-releases chaos-waves
+		chaos-operations chaos-cells chaos-models chaos-nodes chaos-releases chaos-waves
 else
 	$(call run_chosen,chaos)
 endif
@@ -34,6 +34,9 @@ chaos-models: setup-development #: Compare 10,000 generated models with the refe
 
 chaos-fuzz: setup-development setup-fuzzing #: Fuzz the readers of BPMN, DMN, cron, searches and HTTP for ten minutes each (ARGS='cron --seconds 60')
 	cd engine && "$(CURDIR)/$(BIN)/python" -m tests.fuzzing --folder "$(CURDIR)/build/fuzzing" $(ARGS)
+
+chaos-cells: setup-faults #: Compare 5,000 simulated outages of cells with one partition (ARGS='--seed 7': one seed)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m tests.simulation.sweep $(or $(ARGS),--real-kills 20)
 
 chaos-kills: setup-development #: Kill a worker at every point of every reconciliation
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)

@@ -8,20 +8,16 @@ deliveries and history, delete each node's folder, and restore a backup.
 
 import os
 import subprocess
-import sys
 
 import pytest
+from tests.chaos.command import RUN
 from tests.node.process import ROOT
 
 pytestmark = pytest.mark.faults
 
-# They need no root, and everything in them ends with the run. The shell collects the processes that lose their parents.
-NAMESPACES = ["unshare", "--user", "--map-root-user", "--net", "--mount-proc", "--pid", "--fork", "--kill-child"]
-SHELL = ["sh", "-c", 'PATH="$PATH:/usr/sbin"; "$@"; exit $?', "sh"]
-
 
 def run(folder, *arguments):
-    command = [*NAMESPACES, *SHELL, sys.executable, "-u", "-m", "tests.chaos.run", folder, *arguments]
+    command = [*RUN, folder, *arguments]
     assert subprocess.run(command, cwd=ROOT, check=False).returncode == 0, f"See the output, and {folder}."
 
 
