@@ -129,6 +129,8 @@ REASONS = {
     "provisioning.WaveMember.detail": "our own sentence, an operation's error or an operator's reason",
     "provisioning.Region.image_check": "why a region has not pulled a release’s image",
     "provisioning.Region.unverified_releases": "versions from the catalogue",
+    "provisioning.Region.reserved_for": "ids of organizations",
+    "provisioning.Region.confined_organizations": "ids of organizations",
     "provisioning.SleepCalendar.weekdays": "numbers of weekdays",
     "provisioning.SleepCalendar.time_zone": "an IANA name",
     "provisioning.SleepCalendar.confirmed_by": "label of the member who confirmed it",
