@@ -3,8 +3,10 @@
 from itertools import product
 from math import inf
 
+from flowplane_engine.core.flow.moments import PUNCTUAL_MS
 from flowplane_engine.core.limits.share_division import count_room
 from flowplane_engine.core.partitioning import partition_of_message
+from flowplane_engine.core.waits.delayed import CLOCK_TOLERANCE_MS
 from tests.simulation.cluster import MAX_CLOCK_OFFSET
 
 # No order is promised within the clocks' difference.
@@ -56,7 +58,12 @@ def _has_tie(commands, deadlines):
     starts = [command.at for command in commands if command.action == "start"]
     signals = [command.at for command in commands if command.action == "signal"]
     expiries = [command.at + command.seconds for command in commands if command.action not in {"start", "signal"}]
-    pairs = [*product(deadlines, times), *product(signals, starts), *product(expiries, times + deadlines)]
+    pairs = [*product(deadlines, times), *product(expiries, times + deadlines)]
+    # The engine cannot tell these short delays from a difference between the clocks.
+    if any(-TIE_SECONDS < start - signal < PUNCTUAL_MS / 1000 for signal, start in product(signals, starts)):
+        return True
+    if any(0 < expiry - start < CLOCK_TOLERANCE_MS / 1000 + TIE_SECONDS for expiry, start in product(expiries, starts)):
+        return True
     return any(abs(first - second) < TIE_SECONDS for first, second in pairs)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.requests import DeliverSignal, Subscribe
@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message
+
+# A small difference between the clocks must not revive a message that a client knows to have expired.
+CLOCK_TOLERANCE_MS: Final = 250
 
 
 def may_hide_subscription(state: State, message_name: str) -> bool:
@@ -43,8 +46,7 @@ def list_available(
     if isinstance(subscription, Subscribe):
         cause = subscription.cause
         if cause is None and not (after or tokens.cells.lacks_subscriptions or tokens.moments.is_late(at)):
-            # A small difference between the clocks must not revive a message that a client knows to have expired.
-            at = state.now
+            at = min(at + CLOCK_TOLERANCE_MS, state.now)
     else:
         cause = find_cause(tokens, subscription)
     last_key = cause or after

@@ -12,6 +12,7 @@ from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.events import SignalKept, SignalsDropped
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.waits.backlogs import is_stopped
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -144,7 +145,8 @@ class Retention:
         if (received := self._oldest_received) is not None:
             self._oldest_for = {asker: min(time, received) for asker, time in self._oldest_for.items()}
             self._oldest_received = None
-        times = [hold.time for hold in state.holds.values()]
+        # A stopped tree may wait for a person for weeks, and must not make all partitions keep everything.
+        times = [hold.time for key, hold in state.holds.items() if not is_stopped(state, key)]
         times += [postponed.signal.sent_at for postponed in state.signals]
         for outbox in state.outboxes.values():
             times += map(_read_time, outbox.pending)
