@@ -32,7 +32,7 @@ from embedded.setup import CHECKOUT, set_up
 from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
 from tools.bench.first_demo import BASELINE
 from tools.bench.idle_clusters import measure_idle_clusters
-from tools.bench.releases import build_release
+from tools.bench.releases import LAST_RELEASE, build_release
 from tools.bench.support.parts import Parts
 
 DEMOS = 3
@@ -60,6 +60,8 @@ def _provide_programs() -> list[str]:
         programs = {"program": provide_engine(home.cache) / "flowplane-engine"}
         if only is None or "hot-path" in only or "small" in only:
             programs["baseline"] = build_release(BASELINE, home.cache) / "flowplane-engine"
+        if only is None or "order-cpu" in only:
+            programs["last-release"] = build_release(LAST_RELEASE, home.cache) / "flowplane-engine"
         if only is None or "peers" in only or "camunda7" in only:
             programs["postgres"] = provide_program(home.cache, POSTGRES)
         if only is None or "peers" in only:

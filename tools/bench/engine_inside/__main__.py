@@ -26,6 +26,7 @@ from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.engine_inside.for_tests import measure_test_engine
 from tools.bench.engine_inside.measuring import ROUNDS, run_callers, workers
 from tools.bench.engine_inside.models import ONE_TASK, ORDER, model
+from tools.bench.engine_inside.order_cpu import measure_order_cpu
 from tools.bench.engine_inside.peers.camunda7 import WARM_UP_ORDERS, measure_camunda7
 from tools.bench.engine_inside.peers.comparison import measure_peers
 from tools.bench.engine_inside.quota import measure_quota
@@ -72,6 +73,7 @@ def measure_memory(node: RunningNode, _: Namespace) -> list[Figure]:
 
 PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
     "rates": measure_rates,
+    "order-cpu": measure_order_cpu,
     "memory": measure_memory,
     "test-engine": measure_test_engine,
     "scaling": measure_scaling,
@@ -103,6 +105,7 @@ def _read_options() -> Namespace:
     parser.add_argument("--program", help="the flowplane-engine of a release; without it, this source is measured")
     parser.add_argument("--more-figures", type=json.loads, default=[], help="JSON: rows that were measured elsewhere")
     parser.add_argument("--baseline", help="the flowplane-engine of an earlier release")
+    parser.add_argument("--last-release", help="the flowplane-engine of the last release")
     parser.add_argument("--postgres", type=Path, help="the program of PostgreSQL's server, for the peers")
     parser.add_argument("--temporal", type=Path, help="the program of Temporal's command line")
     for name, known, what in (("--only", PARTS, "parts"), ("--cases", CASES, "cases of scaling")):
@@ -119,12 +122,13 @@ def _read_options() -> Namespace:
         parser.error("--seconds, --small and --large must be above 0.")
     for part, name in (
         ("hot-path", "baseline"),
+        ("order-cpu", "last-release"),
         ("small", "baseline"),
         ("peers", "postgres"),
         ("peers", "temporal"),
         ("camunda7", "postgres"),
     ):
-        if part in options.only and not getattr(options, name):
+        if part in options.only and not getattr(options, name.replace("-", "_")):
             parser.error(f"The part {part} needs --{name}, which `make bench NAME=engine` provides.")
     return options
 

@@ -35,6 +35,7 @@ class Load:
     callers: int = CALLERS
     polls: bool = False
     has_message: bool = False
+    has_deadline: bool = False
     is_on_one_node: bool = False
     has_stock_client: bool = False
 
@@ -131,7 +132,7 @@ async def interleave(contenders: Sequence[Round], seconds: float, rounds: int = 
 @asynccontextmanager
 async def connected(nodes: list[RunningNode], load: Load) -> AsyncIterator[Round]:
     """Deploy the order, and keep its callers and workers connected while the block runs."""
-    nodes[0].deploy(model("order", ORDER, has_message=load.has_message))
+    nodes[0].deploy(model("order", ORDER, has_message=load.has_message, has_deadline=load.has_deadline))
     entries = nodes[:1] if load.is_on_one_node else nodes
     callers = [await _connect(node, load) for node in entries]
     workers = [await _connect(node, load) for node in entries]

@@ -13,16 +13,27 @@ _MESSAGE = (
     f'<message id="message" name="{MESSAGE}"><extensionElements><zeebe:subscription correlationKey="=orderId"/>'
     "</extensionElements></message>"
 )
+_DEADLINE = (
+    '<boundaryEvent id="late" attachedToRef="receive"><timerEventDefinition><timeDuration>PT1H</timeDuration>'
+    "</timerEventDefinition></boundaryEvent>"
+)
 _TIMER = (
     '<intermediateCatchEvent id="pause"><timerEventDefinition><timeDuration>PT1S</timeDuration></timerEventDefinition>'
     "</intermediateCatchEvent>"
 )
 
 
-def model(process_id: str, job_types: tuple[str, ...], *, has_message: bool = False, has_timer: bool = False) -> bytes:
+def model(
+    process_id: str,
+    job_types: tuple[str, ...],
+    *,
+    has_message: bool = False,
+    has_deadline: bool = False,
+    has_timer: bool = False,
+) -> bytes:
     """Return a process with a service task for each job type, one after the other.
 
-    It may first await a message, and then a timer of one second.
+    It may first await a message, which may have a deadline, and then a timer of one second.
     """
     steps = ["start", *job_types, "end"]
     tasks = "".join(
@@ -36,6 +47,8 @@ def model(process_id: str, job_types: tuple[str, ...], *, has_message: bool = Fa
     if has_message:
         steps.insert(1, "receive")
         tasks += '<receiveTask id="receive" messageRef="message"/>'
+    if has_deadline:
+        tasks += _DEADLINE
     flows = "".join(
         f'<sequenceFlow id="{source}-{target}" sourceRef="{source}" targetRef="{target}"/>'
         for source, target in pairwise(steps)
