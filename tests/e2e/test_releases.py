@@ -134,9 +134,14 @@ def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(
             await_views(cluster)
         add_monitor(cluster, "upgraded", beside=["before"])
         upgraded_at, upgraded = mark_time(), ledger.copy()
-        backup = change_release(stack, cluster, ledger, past, "downgrade", earlier)
-        add_monitor(cluster, "downgraded", beside=["before", "upgraded"])
-        change_release(stack, cluster, ledger, past, "upgrade", CURRENT_RELEASE)
+        if size == "resilient":
+            # Messages between its partitions have raised the data format, so it cannot go back.
+            backup = cluster.back_up()
+            add_monitor(cluster, "later", beside=["before", "upgraded"])
+        else:
+            backup = change_release(stack, cluster, ledger, past, "downgrade", earlier)
+            add_monitor(cluster, "later", beside=["before", "upgraded"])
+            change_release(stack, cluster, ledger, past, "upgrade", CURRENT_RELEASE)
 
         # Release 1.6.0 cannot read backups with settings, and has left them intact.
         cluster.change("restore-backup", backup=backup)
@@ -144,4 +149,4 @@ def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(
             replace(upgraded, attempted=ledger.attempted).check(engine)
             cluster.change("restore-to-time", as_of=upgraded_at)
             upgraded.check(engine)
-        add_monitor(cluster, "restored", beside=["before", "upgraded", "downgraded"])
+        add_monitor(cluster, "restored", beside=["before", "upgraded", "later"])

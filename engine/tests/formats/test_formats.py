@@ -23,8 +23,9 @@ from tests.formats.recorded import (
     publish,
 )
 from tests.languages.dmn.build import DISCOUNT
+from tests.node.cells.cells import Cells
 from tests.node.cluster.client import Client
-from tests.node.cluster.load import Load
+from tests.node.cluster.load import IMPATIENT_ORDER, Load
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import ROOT, NodeProcess
 from tests.node.rest.client import Rest
@@ -161,18 +162,27 @@ def test_the_last_release_without_traces_opens_traced_instances_and_leaves_their
 
 @pytest.mark.chaos
 @pytest.mark.timeout(900)
-def test_a_cluster_rolls_from_the_previous_release_to_this_one_and_back_under_load(tmp_path):
-    previous = max(LAST_COMMITS)
-    earlier = check_out(LAST_COMMITS[previous], tmp_path)
-    with Cluster(tmp_path, program=earlier) as cluster:
-        with (load := Load(cluster)).running():
-            for program, version in (((), __version__), (earlier, previous)):
-                for node_id in (2, 1, 0):
-                    load.advance()
-                    assert cluster.nodes[node_id].stop() == 0
-                    cluster.start(node_id, program=program)
-                assert {node.status()["version"] for node in cluster.nodes.values()} == {version}
+@pytest.mark.parametrize(("cells", "replicas"), [(1, 3), (2, 1), (2, 3)])
+def test_a_cluster_rolls_to_this_release_under_load_and_can_go_back_until_the_last_node(tmp_path, cells, replicas):
+    earlier = check_out(LAST_COMMITS[max(LAST_COMMITS)], tmp_path)
+    with Cells(tmp_path, cells=cells, replicas=replicas, partitions=2, program=earlier) as cluster:
+        last, *others = cluster.nodes
 
+        def restart(node_ids, program):
+            for node_id in node_ids:
+                load.advance()
+                assert cluster.nodes[node_id].stop() == 0
+                cluster.start(node_id, program=program)
+
+        with (load := Load(cluster, model=IMPATIENT_ORDER)).running():
+            restart(others, ())
+            # The last node fails to upgrade, and a node that has upgraded is rolled back.
+            restart([last, others[0]], earlier)
+            restart([others[0], last], ())
+            cluster.wait_until(lambda: {node.status()["format"] for node in cluster.nodes.values()} == {FORMAT})
+            load.advance()
+
+        assert {node.status()["version"] for node in cluster.nodes.values()} == {__version__}
         load.check()
 
 

@@ -8,18 +8,26 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import count
 
-from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.languages.bpmn.build import boundary, end, message, process, receive_task, service_task, start, timer
 
 # An order is paid by a worker, confirmed by a message that mostly crosses partitions, and stays at its last task.
 ORDER = process(
     start(), service_task("pay"), receive_task("wait", message("confirmed", "=order")), service_task("ship"), end()
+)
+# Its deadline is always due, so the timer competes with each confirmation. After that, the order waits again.
+IMPATIENT_ORDER = process(
+    start(),
+    service_task("pay"),
+    receive_task("wait", message("confirmed", "=order")),
+    service_task("ship"),
+    [boundary("late", "wait", timer("PT0S")), receive_task("again", message("confirmed", "=order")), "ship"],
 )
 
 
 class Load:
     """A call that is retried after an unclear outcome may start a second instance, so each attempt has a number."""
 
-    def __init__(self, cluster, padding=0, pause=0.1):
+    def __init__(self, cluster, padding=0, pause=0.1, model=ORDER):
         self.created = {}
         self.completions = Counter()
         self._cluster = cluster
@@ -30,7 +38,7 @@ class Load:
         # Callers slow down for the workers, or a busy machine would take minutes to finish the orders.
         self._room = threading.Semaphore(10)
         self._is_awaited = threading.Event()
-        cluster.deploy(ORDER)
+        cluster.deploy(model)
 
     @contextmanager
     def running(self):
