@@ -109,6 +109,10 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             stall["url"] = page.url("instances", **held)
             if stall["reason"] == "incident" and not stall.get("is_mixed"):
                 stall["retry_url"] = page.url("repair_new", "retry", element=stall["element_id"], **held)
+            if stall["reason"] == "overdue_timer" and stall["subject"] == "held":
+                stall["release_url"] = page.url(
+                    "release_timers", process=stall["process_id"], element=stall["element_id"]
+                )
             if stall["reason"] == "overdue_task" and Permission.TASKS_MANAGE in page.actor.permissions:
                 place = {"process": stall["process_id"], "element": stall["element_id"]}
                 stall["url"] = page.url("tasks", list="all", due="overdue", sort="due", **place)

@@ -168,6 +168,9 @@ RULES = {
     "add_sample": Rule("cluster.sample_added", "Added the sample shop", needs=Permission.MODELS_WRITE),
     "remove_sample": Rule("cluster.sample_removed", "Removed the sample shop", needs=Permission.MODELS_WRITE),
     "pause_process": Rule("cluster.process_paused", "Paused a process"),
+    "release_timers": Rule(
+        "cluster.timers_released", "Released timers that waited for a partition", of_response=_count
+    ),
     "resume_process": Rule("cluster.process_resumed", "Resumed a process"),
     "cancel_process_instances": Rule(
         "cluster.instances_cancelled", "Cancelled the instances of a process", of_response=_count

@@ -18,6 +18,7 @@ _SENTENCES = {
     "throw_error": "Error thrown",
     "publish_message": "Message published",
     "broadcast_signal": "Signal broadcast",
+    "release_timer": "Timer released",
     "trigger_timer": "Timer triggered",
     "claim_task": "Task claimed",
     "assign_task": "Task handed over",

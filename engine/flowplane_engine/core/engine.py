@@ -556,10 +556,9 @@ class Engine:
         self._catcher.fire_timer(find_waiting_timer(self.state, key))
         self._execution.run()
 
-    def release_timers(self, key: int) -> None:
-        """Let the held timers of a process instance fire, although another partition may have an earlier message."""
-        if not self._catcher.turns.release(self._find_process_instance(key)):
-            raise CommandRejected(RejectionCode.INVALID_STATE, "No timer of this instance waits for another partition.")
+    def release_timer(self, key: int) -> None:
+        """Let a held timer fire, although another partition may have an earlier message or signal."""
+        self._catcher.turns.release(key)
 
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.find_instance(key)

@@ -13,6 +13,7 @@ from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.race_facts import find_race_facts
 from flowplane_engine.core.records.events import Arrival, ArrivalHeld, HoldEnded, HoldReleased, TimerHeld
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.holds import BUFFERED_RANK, LIVE_RANK, TIMER_RANK, Turn, find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription, Timer
@@ -95,14 +96,16 @@ class Turns:
             self._tokens.emit(HoldEnded(key))
         self.wake(key)
 
-    def release(self, instance: ElementInstance) -> int:
-        """Let the holds of an instance's tree go on without other partitions, and return their number."""
-        holds = self._state.holds
-        keys = [wait.key for inner in instance.root.walk() for wait in inner.waits if wait.key in holds]
-        for key in keys:
-            self._tokens.emit(HoldReleased(key))
-            self.ready[key] = None
-        return len(keys)
+    def release(self, key: int) -> None:
+        """Let a held timer fire without waiting for other partitions. Raises `CommandRejected`."""
+        hold = self._state.holds.get(key)
+        if hold is None or not hold.due or hold.is_released:
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No timer with the key {key} waits for another partition.")
+        self._release(key)
+
+    def _release(self, key: int) -> None:
+        self._tokens.emit(HoldReleased(key))
+        self.ready[key] = None
 
     def has_missed_deadline(self, subscription: MessageSubscription) -> bool:
         """Return whether a subscription only lasts because the timer that ends it is held up."""
@@ -208,13 +211,12 @@ class Turns:
             return []
         _, key = max(earlier)
         if self._is_released(wait):
-            # That rival may have begun after the release, and must not bring the wait back.
+            # That rival goes first, but must not bring the wait for a partition back.
             hold = self._state.holds.get(key)
             if hold is None:
                 return [key, _RETRY]
             if not hold.is_released:
-                self._tokens.emit(HoldReleased(key))
-                self.ready[key] = None
+                self._release(key)
         return [key]
 
     def _find_next_turn(self, rival: Rival, wait: Rival) -> Turn | None:

@@ -89,6 +89,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "DeliverMessage": events.deliver_message,
         "FailAnyJob": jobs.fail_any,
         "FireTimer": events.fire_timer,
+        "ReleaseTimer": events.release_timer,
         "PreviewVariables": variables.preview,
         "ChangeVariables": variables.change,
         "GetVariable": instances.get_variable,

@@ -383,6 +383,7 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "DeliverMessage": (MessageDelivery, Receivers),
     "FailAnyJob": (ManualFailure, Done),
     "FireTimer": (Lookup, Done),
+    "ReleaseTimer": (Lookup, Done),
     "PreviewVariables": (ChangeFor, PreviewedChange),
     "ChangeVariables": (ChangeFor, Done),
     "GetVariable": (VariableLookup, Found),

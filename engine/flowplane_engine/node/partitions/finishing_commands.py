@@ -22,7 +22,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.fail_job,
         Engine.migrate_instance,
         Engine.pause_process,
-        Engine.release_timers,
+        Engine.release_timer,
         Engine.resolve_incident,
         Engine.set_job_limit,
         Engine.set_limits,

@@ -67,6 +67,9 @@ class Waits:
             e.JobDeadlineUpdated: lambda event: self._set_due(event.key, event.deadline),
             e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
             e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
+            e.TimerHeld: lambda event: self._set_timer_state(event.key, "held"),
+            e.HoldReleased: lambda event: self._set_timer_state(event.key, None),
+            e.HoldEnded: lambda event: self._set_timer_state(event.key, None),
             e.MessageSubscribed: self._subscribe_to_message,
             e.SignalSubscribed: lambda event: self._subscribe("signal", event, event.name),
             e.ConditionSubscribed: lambda event: self._subscribe("condition", event, ""),
@@ -208,6 +211,9 @@ class Waits:
 
     def _set_due(self, key: int, due: int) -> None:
         self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
+
+    def _set_timer_state(self, key: int, state: str | None) -> None:
+        self._execute("UPDATE waits SET state = ? WHERE key = ?", (state, key))
 
     def _shift_times(self, event: e.ClockSetBack) -> None:
         values = event.milliseconds, *self._keys

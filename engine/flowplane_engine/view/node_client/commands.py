@@ -189,6 +189,11 @@ def fire_timer(key: int) -> Command:
     return _call_partition("FireTimer", key)
 
 
+def release_timer(key: int) -> Command:
+    """Let a timer fire that waits for another partition."""
+    return _call_partition("ReleaseTimer", key)
+
+
 # Jobs and user tasks
 
 

@@ -71,11 +71,16 @@ class ForeignIntervention(NamedTuple):
     done_at: int
 
 
-def record_intervention(request: ViewRequest, kind: str, instance: int, element: int | None = None) -> None:
-    """Note what the caller has done, after the engine has accepted it. `element` is an element instance."""
+def record_intervention(
+    request: ViewRequest, kind: str, instance: int, element: int | None = None, *, actor_id: str | None = None
+) -> None:
+    """Note what the caller has done, after the engine has accepted it.
+
+    `element` is an element instance. `actor_id` is the caller of a request that another cell has passed on.
+    """
     # A time before the command keeps it in a restore that ends with that command. The history's time may lag.
     time = max(request.now, request.view.follower.progress.now - SECOND)
-    _add(request.database, instance, element, kind, request.actor_id, time, None)
+    _add(request.database, instance, element, kind, actor_id or request.actor_id, time, None)
 
 
 def has_starter(database: sqlite3.Connection, instance: int) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.times import MINUTE, describe_duration
+from flowplane_engine.view.stalls.held_timers import find_held_timers, list_timer_places
 from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
@@ -13,9 +14,7 @@ if TYPE_CHECKING:
 
 # A timer is late by seconds during a change of leader or a burst.
 _OVERDUE_MS: Final = 2 * MINUTE
-_IS_OVERDUE: Final = "kind = 'timer' AND due < ?"
-# A boundary event's timer holds the token at its activity.
-_TIMER_STEP: Final = "coalesce((SELECT step FROM elements WHERE key = waits.owner), waits.step)"
+_IS_OVERDUE: Final = "kind = 'timer' AND due < ? AND +state IS NOT 'held'"
 # Nothing else is open in its scope, and no join there waits for a listener.
 _IS_DEADLOCKED: Final = """
 step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
@@ -30,12 +29,7 @@ SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
 
 def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
     """Yield a stall for each element whose timers should have fired. Those of a start event hold no instance."""
-    values = (now - _OVERDUE_MS,)
-    steps = f"SELECT {_TIMER_STEP} FROM waits WHERE {_IS_OVERDUE}"
-    places = f"SELECT DISTINCT process_id, element_id FROM steps WHERE id IN ({steps})"
-    for process_id, element_id in database.execute(places, values).fetchall():
-        place = find_place(database, process_id, element_id)
-        tokens = Tokens("waits", "owner", "due", f"{_IS_OVERDUE} AND {_TIMER_STEP} IN {place.step_list}", values)
+    for place, tokens in list_timer_places(database, _IS_OVERDUE, now - _OVERDUE_MS):
         count, since = tokens.summarize(database)
         explanation = (
             f"The engine has not fired {count_of(count, 'timer')}, due up to {describe_duration(now - since)} ago."
@@ -70,4 +64,4 @@ def find_deadlocks(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
 
 
 # A long wait that one of these explains is not reported again.
-RULES: Final = (find_overdue_timers, find_deadlocks)
+RULES: Final = (find_overdue_timers, find_held_timers, find_deadlocks)

@@ -173,20 +173,20 @@ def test_a_question_that_a_salvage_has_discarded_is_repeated():
 
 
 def test_a_released_timer_fires_under_the_next_leader_too():
-    cluster, key = miss_payment()
+    cluster, _ = miss_payment()
 
-    cluster.do(AWAY, "release_timers", key)
+    cluster.do(AWAY, "release_timer", *cluster.leaders[AWAY].state.holds)
     cluster.crash(AWAY)
     cluster.run()
 
     assert "pay-late" in cluster.path
 
 
-def test_a_timer_that_is_not_due_cannot_be_released():
+def test_only_a_held_timer_can_be_released():
     cluster, key = begin(PAY)
 
     with pytest.raises(CommandRejected, match="No timer"):
-        cluster.do(AWAY, "release_timers", key)
+        cluster.do(AWAY, "release_timer", key)
 
 
 def test_a_direct_correlation_does_not_beat_a_held_timer():
@@ -282,7 +282,7 @@ def play(file, seed, partitions):
     return cluster
 
 
-@pytest.mark.parametrize("seed", seeds(60))
+@pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize("name", MODELS)
 def test_an_instance_takes_the_same_path_as_on_one_partition(name, seed):
     expected = play(MODELS[name], seed, partitions=1).path

@@ -96,6 +96,11 @@ class EventCalls:
         await self._partition.submit(self._partition.engine.fire_timer, request.key)
         return Done()
 
+    async def release_timer(self, request: Lookup) -> Done:
+        """Let a timer fire that waits for another partition."""
+        await self._partition.submit(self._partition.engine.release_timer, request.key)
+        return Done()
+
     async def evaluate_conditions(self, request: ConditionEvaluation) -> StartedInstances:
         """Start the processes whose conditional start events hold for these variables."""
         engine = self._partition.engine

@@ -1,0 +1,88 @@
+"""Releases the timers that wait for another partition.
+
+This is needed exactly while a cell is down. It is therefore no batch operation, which needs the first cell.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from http import HTTPStatus
+from typing import Final, NamedTuple
+
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
+from flowplane_engine.view.actions.manual import schemas
+from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.queries.cell_functions import CellRoute
+from flowplane_engine.view.queries.interventions import record_intervention
+from flowplane_engine.view.queries.request import ViewRequest
+from flowplane_engine.view.stalls.held_timers import IS_HELD, NOTICED_AFTER_MS, TIMER_STEP
+
+_WORK_SECONDS: Final = 2.0
+_ANSWER_SECONDS: Final = 5.0
+_COMMANDS_AT_ONCE: Final = 100
+_TIMERS: Final = f"""
+SELECT key, instance, owner FROM waits WHERE {IS_HELD}
+    AND {TIMER_STEP} IN (SELECT id FROM steps WHERE process_id = ? AND ? IN ('', element_id)) ORDER BY due"""
+
+route = Router[ViewRequest](Since("1.9.0", "lets no timer wait for another partition"), spread=Spread.OWN_CELL)
+
+
+class _Part(NamedTuple):
+    """How many timers one cell has released, and how many it has left."""
+
+    released: int
+    remaining: int
+
+
+@route("POST", "timers/release", has_dry_run=True)
+async def release_timers(request: ViewRequest, body: schemas.TimerRelease) -> schemas.ReleasedTimers:
+    """Release the timers that wait for another partition.
+
+    They fire at once, even if that partition has a message or signal from before their deadline.
+    """
+    cells = request.view.cells.all
+    parts = await asyncio.gather(*(_ask_cell(cell, request, body) for cell in cells))
+    return {
+        "count": sum(part.released for part in parts if part),
+        "remaining_count": sum(part.remaining for part in parts if part),
+        "silent_cells": [cell for cell, part in zip(cells, parts, strict=True) if part is None],
+    }
+
+
+async def _ask_cell(cell: int, request: ViewRequest, body: schemas.TimerRelease) -> _Part | None:
+    argument = (body, request.actor_id)
+    if cell == request.view.cells.own:
+        return await _release_own.run_in(cell, request, argument)
+    try:
+        async with asyncio.timeout(_ANSWER_SECONDS):
+            return await _release_own.run_in(cell, request, argument)
+    except (TimeoutError, Refused):
+        return None
+
+
+@CellRoute(route, "/timer-releases", changes=True, may_lag=True)
+async def _release_own(request: ViewRequest, argument: tuple[schemas.TimerRelease, str | None]) -> _Part:
+    body, actor_id = argument
+    values = (request.now - NOTICED_AFTER_MS, body.process_id, body.element_id)
+    timers = request.database.execute(_TIMERS, values).fetchall()
+    if body.dry_run:
+        return _Part(len(timers), 0)
+    deadline = time.monotonic() + _WORK_SECONDS
+    parts: list[_Part] = []
+    while len(parts) < len(timers) and time.monotonic() < deadline:
+        portion = timers[len(parts) : len(parts) + _COMMANDS_AT_ONCE]
+        parts += await asyncio.gather(*(_release(request, actor_id, *timer) for timer in portion))
+    untried = len(timers) - len(parts)
+    return _Part(sum(part.released for part in parts), untried + sum(part.remaining for part in parts))
+
+
+async def _release(request: ViewRequest, actor_id: str | None, key: int, instance: int, owner: int) -> _Part:
+    try:
+        await request.view.node.call(commands.release_timer(key))
+    except Refused as refusal:
+        has_ended = refusal.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT)
+        return _Part(0, 0 if has_ended else 1)
+    record_intervention(request, "release_timer", instance, owner, actor_id=actor_id)
+    return _Part(1, 0)

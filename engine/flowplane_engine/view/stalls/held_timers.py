@@ -1,0 +1,53 @@
+"""Finds the timers that wait for a partition which does not answer (`core.waits.turns`)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.support.times import SECOND, describe_duration
+from flowplane_engine.view.stalls.stall import CountWords, Place, Reason, Stall, Tokens, count_of, find_place
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+# Every competing timer is held for a moment, and a change of leader takes some seconds.
+NOTICED_AFTER_MS: Final = 10 * SECOND
+IS_HELD: Final = "kind = 'timer' AND due < ? AND +state = 'held'"
+# A boundary event's timer holds the token at its activity.
+TIMER_STEP: Final = "coalesce((SELECT step FROM elements WHERE key = waits.owner), waits.step)"
+_ADVICE: Final = (
+    "Bring the missing nodes back, and the instances continue by themselves. If they cannot wait, release the timers. "
+    "A message that was published in time then loses against its deadline."
+)
+
+
+def list_timer_places(database: sqlite3.Connection, condition: str, before: int) -> Iterator[tuple[Place, Tokens]]:
+    """Yield each element whose timers meet a condition, with those timers. The condition's one value is `before`."""
+    steps = f"SELECT {TIMER_STEP} FROM waits WHERE {condition}"
+    places = f"SELECT DISTINCT process_id, element_id FROM steps WHERE id IN ({steps})"
+    for process_id, element_id in database.execute(places, (before,)).fetchall():
+        place = find_place(database, process_id, element_id)
+        yield place, Tokens("waits", "owner", "due", f"{condition} AND {TIMER_STEP} IN {place.step_list}", (before,))
+
+
+def find_held_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
+    """Yield a stall for each such element. Its reason is one that existing alert channels have subscribed to."""
+    for place, tokens in list_timer_places(database, IS_HELD, now - NOTICED_AFTER_MS):
+        count, since = tokens.summarize(database)
+        explanation = (
+            f"The engine holds back {count_of(count, 'timer')}, due up to {describe_duration(now - since)} ago. "
+            "A partition that does not answer may have a message or signal from before the deadline."
+        )
+        yield Stall(
+            Reason.OVERDUE_TIMER,
+            "Timers wait for another partition",
+            explanation,
+            _ADVICE,
+            count,
+            since,
+            "held",
+            place,
+            tokens,
+            count_words=CountWords.of("timer"),
+        )
