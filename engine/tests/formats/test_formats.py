@@ -98,19 +98,34 @@ def test_a_single_node_of_format_6_opens(tmp_path):
 
 
 @pytest.mark.product
-def test_a_cluster_of_format_2_opens_and_its_first_decision_raises_the_format_on_every_node(tmp_path):
+def test_two_cells_of_format_7_open_and_their_held_timers_lose_against_the_messages(tmp_path):
+    unpack(7, tmp_path)
+
+    with Cells(tmp_path) as cluster:
+        results = {}
+
+        def have_both_ended():
+            results.update((job.key, job.elementId) for job in cluster.poll("result"))
+            return len(results) == 2
+
+        cluster.wait_until(have_both_ended)
+
+    assert list(results.values()) == ["paid", "paid"]
+
+
+@pytest.mark.product
+def test_a_cluster_of_format_2_opens_and_its_messages_raise_the_format_on_every_node(tmp_path):
     unpack(2, tmp_path)
 
     with Cluster(tmp_path) as cluster:
         assert_orders_finish(cluster)
-        assert {node.status()["format"] for node in cluster.nodes.values()} == {2}
 
         cluster.deploy(DISCOUNT, DECIDING)
 
         assert [decide(cluster, total) for total in (1, 100, 1, 100)] == [0, 10, 0, 10]
         request = pb.EvaluateDecisionRequest(decisionId="discount", variables='{"total": 100}')
         assert {cluster.call("EvaluateDecision", request).decisionOutput for _ in range(4)} == {"10"}
-        cluster.wait_until(lambda: {(it.folder / "format").read_text() for it in cluster.nodes.values()} == {"3\n"})
+        cluster.wait_until(lambda: {(it.folder / "format").read_text() for it in cluster.nodes.values()} == {"7\n"})
 
 
 # These need the repository's history, which a copy of the source lacks.

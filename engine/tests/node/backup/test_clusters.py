@@ -117,9 +117,8 @@ def test_a_cluster_grows_by_a_rolling_restart_and_keeps_its_archive(tmp_path, pr
             assert (back_up(cluster.nodes[0], 1), back_up(cluster.nodes[1], 2)) == ("done", "done")
             cluster.layout = original
             restart(0)
-            assert {(len(it.status()["partitions"]), it.status()["format"]) for it in cluster.nodes.values()} == {
-                (3, 2)
-            }
+            assert {len(it.status()["partitions"]) for it in cluster.nodes.values()} == {3}
+            assert {it.status()["open_partitions"] for it in cluster.nodes.values()} == {3}
 
             cluster.raise_partitions(6)
             for node_id in range(3):
