@@ -128,6 +128,8 @@ def test_console_change_records_one_event(
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
             if route.pattern.endswith("/view/start"):
                 query = {"definition": view_engine.deploy("orders")}
+            if route.pattern.endswith("/release-timers"):
+                query = {"process": "orders"}
             if "/cluster-variables/" in route.pattern:
                 query = {"name": "orders"}
             if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):

@@ -50,7 +50,7 @@ class Migrator:
         source = instance.element.process
         actions = self._plan(instance, ElementMapping(source, target, element_ids, renewed))
         if instance.correlation_key:
-            self._tokens.released_keys.append((source.id, instance.correlation_key))
+            self._tokens.released_keys.append((source.id, instance.correlation_key, self._tokens.state.now))
         for action in actions:
             action()
 

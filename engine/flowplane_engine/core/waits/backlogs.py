@@ -123,9 +123,12 @@ class Backlogs:
         backlog = state.backlogs.get(keys[0])
         if backlog is None or message.key <= backlog.after:
             return False
-        subscription = local.get(process_id, {}).get(backlog.key) or remote[process_id][backlog.key]
+        if process_id in local:
+            opened_at = local[process_id][backlog.key].opened_at
+        else:
+            opened_at = remote[process_id][backlog.key].opened_at
         # A subscription of an earlier release has no time, and would not find the message after its expiry.
-        can_wait = 0 < subscription.opened_at <= message.expires_at or message.expires_at >= state.now + _MIN_QUEUED_MS
+        can_wait = 0 < opened_at <= message.expires_at or message.expires_at >= state.now + _MIN_QUEUED_MS
         return can_wait and self._is_moving(backlog.key)
 
     def _is_moving(self, key: int) -> bool:

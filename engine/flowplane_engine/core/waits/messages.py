@@ -387,8 +387,8 @@ class MessageBroker:
         if state.format >= OUTAGES_FORMAT:
             topic = (delivery.name, delivery.correlation_key)
             state.pages.load_subscribers(topic)
-            successors = state.message_subscriptions.by_process(topic).get(delivery.process_id, {})
-            for successor in islice(successors.values(), FEW_ENTRIES):
+            successors = state.message_subscriptions.by_process(topic).get(delivery.process_id)
+            for successor in islice(successors.values() if successors else (), FEW_ENTRIES):
                 if self._has_missed(successor, delivery.expires_at) or self._is_served(successor, delivery.message_key):
                     continue
                 if has_room(successor.owner, delivery.variables):

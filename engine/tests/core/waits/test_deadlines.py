@@ -296,3 +296,16 @@ def test_an_instance_takes_the_same_path_as_on_one_partition(name, seed):
         assert not leader.state.holds
         assert not leader.state.kept_signals.signals
         assert all(message.expires_at > cluster.now for message in leader.state.messages.values())
+
+
+def test_an_instance_that_a_message_has_started_can_migrate():
+    files = [b.process(b.start("start", b.message("open")), b.service_task("work"), b.end(it)) for it in ("old", "new")]
+    cluster = Outages(files[0])
+    cluster.publish("open", KEY)
+    ((key, _),) = cluster.jobs("work")
+    cluster.do(1, "deploy", [("next.bpmn", files[1])])
+    state = cluster.leaders[HOME].state
+
+    cluster.do(HOME, "migrate_instance", key, state.latest["process"].key, {})
+
+    assert state.instances[key].element.process.version == 2
