@@ -19,6 +19,7 @@ KINDS = {
     "budget": ("Budget", "budget"),
     "cluster": ("Cluster", "clusters"),
     "credential": ("Credential", "api_credentials"),
+    "departure": ("Former member", "departures"),
     "domain": ("Domain", "company_sign_in"),
     "identityprovider": ("Identity provider", "company_sign_in"),
     "invitation": ("Invitation", "members"),

@@ -30,6 +30,7 @@ _OPERATOR_TARGETS = {
 # The subject of each sentence is the event's actor, whom the page shows beside it.
 SENTENCES: dict[str, str] = {
     "account.address_confirmed": "Confirmed their e-mail address",
+    "account.address_released": "Took a former e-mail address from an account",
     "account.closed": "Deleted a closed account",
     "account.closure_requested": "Asked to close their account",
     "account.closure_undone": "Undid the closure of their account",
@@ -125,6 +126,7 @@ SENTENCES: dict[str, str] = {
     "group.limits_changed": "Changed a group’s limits",
     "group.member_added": "Added a member to a group",
     "group.member_removed": "Removed a member from a group",
+    "group.role_changed": "Changed a group’s role",
     "group.renamed": "Renamed a group",
     "installation.backed_up": "Backed up the installation",
     "installation.restore_rehearsed": "Tested a restore of the installation",
@@ -142,6 +144,9 @@ SENTENCES: dict[str, str] = {
     "invoice.finalized": "Finalized an invoice",
     "invoice.held": "Held an incomplete draft invoice",
     "vat_id.checked": "Checked the VAT ID with VIES",
+    "departure.item_handed_over": "Handed over a former member’s credential or webhook",
+    "departure.settled": "Handed over or revoked what a former member has left",
+    "member.address_changed": "Changed a member’s e-mail address",
     "member.limits_changed": "Changed a member’s limits",
     "member.provisioned": "Added a member from the directory",
     "member.removed": "Removed a member",

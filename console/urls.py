@@ -9,7 +9,16 @@ from console.manual.views import manual
 from console.monitors import urls as monitors
 from console.notifications import views as notifications
 from console.views import account, audit, closing, credentials, finder, mailbox, organization, trust_rules, webhooks
-from console.views.access import access_review, groups, identity_provider, limits, logins, scim, support_access
+from console.views.access import (
+    access_review,
+    departures,
+    groups,
+    identity_provider,
+    limits,
+    logins,
+    scim,
+    support_access,
+)
 from console.views.cluster import archives, backups, changes, clusters, connect, maintenance, operations, sleep
 from console.workflows import model_forms
 from console.workflows import urls as workflows
@@ -135,8 +144,11 @@ urlpatterns = [
     path("scim-tokens", scim.overview, name="scim"),
     path("scim-tokens/<uuid:scim_token_id>", scim.token, name="scim_token"),
     path("scim-tokens/<uuid:scim_token_id>/revoke", scim.token_revoke, name="scim_token_revoke"),
+    path("departures", departures.departure_list, name="departures"),
+    path("departures/<uuid:departure_id>", departures.departure_page, name="departure"),
     path("groups", groups.group_list, name="groups"),
     path("groups/<uuid:group_id>", groups.group_page, name="group"),
+    path("groups/<uuid:group_id>/role", groups.group_role, name="group_role"),
     path("groups/<uuid:group_id>/members", groups.group_members, name="group_members"),
     path("groups/<uuid:group_id>/delete", groups.group_delete, name="group_delete"),
     *identity_provider.urlpatterns,

@@ -24,7 +24,8 @@ from django.urls import reverse
 
 from tenants import tokens
 from tenants.db_time import database_now
-from tenants.models import MailKind, OutgoingMail
+from tenants.models import Departure, MailKind, OutgoingMail
+from tenants.recovery import may_recover
 
 log = logging.getLogger(__name__)
 
@@ -147,6 +148,7 @@ def render(row: OutgoingMail) -> RenderedMail | None:
         "address": row.address,
         "public_url": settings.PUBLIC_URL,
         "notice": _NOTICES.get(row.subject_id, "the way you sign in was changed"),
+        "subject_id": row.subject_id,
         "invitation": row.invitation,
         "confirmation_days": account_settings.EMAIL_CONFIRMATION_EXPIRE_DAYS,
         "reset_days": settings.PASSWORD_RESET_TIMEOUT // 86_400,
@@ -238,7 +240,8 @@ def _confirmation_link(row: OutgoingMail) -> str | None:
 
 
 def _reset_link(row: OutgoingMail) -> str | None:
-    if row.user is None or not row.user.is_active:
+    # The address may have changed hands while the mail was queued.
+    if row.user is None or not row.user.is_active or not may_recover(row.user, row.address):
         return None
     key = account_settings.PASSWORD_RESET_TOKEN_GENERATOR().make_token(row.user)
     uid = user_pk_to_url_str(row.user)
@@ -260,6 +263,11 @@ def _invitation_link(row: OutgoingMail) -> str | None:
     return _absolute(INVITATION_PATH + tokens.invitation_token(invitation.pk, invitation.expires_at))
 
 
+def _departure_page(row: OutgoingMail) -> str | None:
+    departure = Departure.objects.filter(pk=row.subject_id).first()
+    return _absolute(f"/departures/{departure.pk}?organization={departure.organization_id}") if departure else None
+
+
 _LINKS = {
     MailKind.CONFIRM_ADDRESS: _confirmation_link,
     MailKind.ALREADY_REGISTERED: _reset_page,
@@ -267,6 +275,8 @@ _LINKS = {
     MailKind.UNKNOWN_ACCOUNT: _sign_up_page,
     MailKind.INVITATION: _invitation_link,
     MailKind.SECURITY_NOTICE: _reset_page,
+    MailKind.ADDRESS_CHANGED: _reset_page,
+    MailKind.DEPARTURE: _departure_page,
 }
 
 _NOTICES = {

@@ -9,7 +9,7 @@ from common.errors import InvalidRequest
 from tenants.errors import InvalidName
 
 MAX_NAME_LENGTH = 50
-MAX_GROUP_NAME_LENGTH = 100
+MAX_GROUP_NAME_LENGTH = 256
 MAX_MEMBER_NAME_LENGTH = 100
 MAX_REASON_LENGTH = 500
 

@@ -88,6 +88,17 @@ def acting_in(organization_id: UUID) -> Iterator[None]:
         cursor.execute("SELECT set_config('flowplane.organization', %s, true)", [before or ""])
 
 
+@contextmanager
+def acting_as(user_id: UUID) -> Iterator[None]:
+    """Temporarily see the rows of an account that is not the caller's. Like `acting_in`, it needs a transaction."""
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT current_setting('flowplane.user', true)")
+        (before,) = cursor.fetchone() or ("",)
+        scope(user_id=user_id)
+        yield
+        cursor.execute("SELECT set_config('flowplane.user', %s, true)", [before or ""])
+
+
 def leave_scope() -> None:
     """Clear the scope, so that the policies hide all rows."""
     with connection.cursor() as cursor:

@@ -173,6 +173,13 @@ def split_members(actor: Actor, group_id: UUID) -> tuple[list[Membership], list[
     return list(members.filter(places__group=group_id)), list(members.exclude(places__group=group_id))
 
 
+def member_addresses(actor: Actor) -> list[tuple[UUID, str]]:
+    """Return each member's id and address, ordered by address. One query."""
+    actor.require(Permission.MEMBERS_READ)
+    members = Membership.objects.for_organization(actor.organization)
+    return list(members.order_by("user__email").values_list("pk", "user__email"))
+
+
 def actor_names(actor: Actor, principal_ids: Iterable[str]) -> dict[str, str]:
     """Return the addresses of members and the names of credentials, as far as the actor may list them. One query."""
     ids = [it for it in principal_ids if re.fullmatch("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", it)]

@@ -31,7 +31,7 @@ _PAGES = frozenset(
 _API = re.compile(
     r"api/v1/(me|invitations|invitations/<uuid.*|(api-credentials|audit-events|backups|billing|catalogue|clusters"
     r"|domains|find|groups|members|metrics|notices|notifications|openapi|operations|organizations/current|trust"
-    r"|logins|scim-tokens|webhooks)([/.].*)?)"
+    r"|departures|logins|scim-tokens|webhooks)([/.].*)?)"
 )
 _MESSAGE = (
     "You signed in through an organization’s identity provider, which opens only that organization. "

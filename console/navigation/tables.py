@@ -171,7 +171,7 @@ _MONEY = (
     NavPage("Payment", "billing_payment", _BILLING, also=("billing_",), section="Details and payment"),
 )
 _ACCESS = (
-    NavPage("Members", "members", Permission.MEMBERS_READ, also=("member", "ownership", "invitation_")),
+    NavPage("Members", "members", Permission.MEMBERS_READ, also=("member", "ownership", "invitation_", "departure")),
     NavPage("Groups", "groups", Permission.MEMBERS_READ, also=("group",)),
     NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
     NavPage("Logins", "logins", Permission.MEMBERS_READ, also=("login_", "device"), keywords="cli device"),

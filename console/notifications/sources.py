@@ -22,6 +22,7 @@ from provisioning.selectors.service_notices import current_notices
 from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials
+from tenants.services.departures import departures_of
 
 EXPIRY_WARNING = timedelta(days=14)
 
@@ -97,6 +98,12 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
             yield Notification(f"{key}/expired", f"{name} has expired", "stops", url, at=expires_at)
 
 
+def _departures(actor: Actor) -> Iterator[Notification]:
+    if row := departures_of(actor).filter(created_at__gt=timezone.now() - SHOWN_FOR).order_by("created_at").last():
+        title, text = f"{row.email} has left", "Hand over or revoke the tasks and credentials of former members."
+        yield Notification(f"departure/{row.pk}", title, "waits", reverse("console:departures"), text, row.created_at)
+
+
 # Each source, with the permission that its reader needs.
 SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_service_notices, Permission.ORGANIZATION_READ),
@@ -106,6 +113,7 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_failed_backups, Permission.CLUSTERS_READ),
     (_pending_maintenance, Permission.CLUSTERS_READ),
     (_expiring_credentials, Permission.CREDENTIALS_READ),
+    (_departures, Permission.MEMBERS_WRITE),
     (billing.arrears, Permission.ORGANIZATION_READ),
     (billing.fired_thresholds, Permission.BILLING_READ),
     (billing.price_increases, Permission.BILLING_READ),

@@ -7,6 +7,7 @@ from django.urls import include, path
 from provisioning.api import archives, backups, budgets, closures, files, former, maintenance, moves, sleep, views
 from provisioning.api.audit import AuditDownloadView, AuditEventsView
 from provisioning.api.costs import ClusterCostView
+from provisioning.api.departures import DeparturesView, DepartureView, SettlementView
 from provisioning.api.notices import NoticesView
 from provisioning.api.view.metrics import MetricsTargetsView
 
@@ -21,6 +22,9 @@ urlpatterns = [
     path("billing/budget/simulation", budgets.BudgetSimulationView.as_view()),
     path("billing/budget/answer", budgets.BudgetAnswerView.as_view()),
     path("catalogue", views.CatalogueView.as_view(), name="catalogue"),
+    path("departures", DeparturesView.as_view()),
+    path("departures/<uuid:departure_id>", DepartureView.as_view()),
+    path("departures/<uuid:departure_id>/settlement", SettlementView.as_view()),
     path("metrics/targets", MetricsTargetsView.as_view()),
     path("notices", NoticesView.as_view(), name="notices"),
     *(path(f"trust/{view.file_name}", view.as_view()) for view in files.TRUST_VIEWS),

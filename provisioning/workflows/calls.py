@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
 from uuid import UUID
@@ -23,6 +24,7 @@ from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnre
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import ViewRoute
+from provisioning.workflows.task_moves import TaskMover
 from provisioning.workflows.task_people import identify
 from tenants import tokens
 from tenants.actor import Actor
@@ -31,6 +33,7 @@ from tenants.roles import Permission
 
 # A new token's statement also keeps the transaction from being idle for too long.
 _REUSE_SECONDS = 10
+_MOVING_SECONDS = 5
 _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.BAD_REQUEST: InvalidRequest,
     HTTPStatus.NOT_FOUND: NotFound,
@@ -72,9 +75,20 @@ class ViewTokens:
         """Return a recent token."""
         key, now = (actor, cluster.row.audience_id, with_identity), time.monotonic()
         if key not in self._issued or now - self._issued[key][0] > _REUSE_SECONDS:
-            identity = identify(actor) if with_identity else ()
+            identity = identify(actor, make_task_mover(actor, cluster).clear) if with_identity else ()
             self._issued[key] = now, tokens.issue_view_token(actor, cluster.row.audience_id, identity)
         return self._issued[key][1]
+
+
+def make_task_mover(actor: Actor, cluster: ClusterDetail, deadline: float | None = None) -> TaskMover:
+    """Return a mover that manages all tasks, whatever the actor may do. Its caller decides what the actor learns."""
+    manager = replace(actor, permissions=frozenset({Permission.TASKS_WORK, Permission.TASKS_MANAGE}))
+
+    def call(route: ViewRoute, target: str, body: dict[str, Any] | None, identity: Sequence[str]) -> dict[str, Any]:
+        token = tokens.issue_view_token(manager, cluster.row.audience_id, identity)
+        return send(manager, cluster, route, target, encode(body) if body else None, token=token)
+
+    return TaskMover(cluster.row, call, deadline or time.monotonic() + _MOVING_SECONDS)
 
 
 def encode(body: Mapping[str, Any]) -> bytes:
@@ -95,6 +109,7 @@ def send(
     is_change: bool = False,
     view_tokens: ViewTokens | None = None,
     idempotency_key: str = "",
+    token: str = "",
 ) -> dict[str, Any]:
     """Return the view's response. The caller has checked the actor's right to read or to write."""
     row = cluster.row
@@ -104,7 +119,7 @@ def send(
     policy.enforce(refusal)
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
-    token = (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
+    token = token or (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
     edge = settings.INTERNAL_EDGES.get(row.region_id)
     try:
         response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id, edge=edge).request(

@@ -16,7 +16,7 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.errors import OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
-from provisioning.workflows.calls import encode, send
+from provisioning.workflows.calls import encode, make_task_mover, send
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
 from provisioning.workflows.earlier_releases import (
     channels_refusal,
@@ -69,7 +69,8 @@ def change(
     if operation in ("create_export", "create_source", "store_connector_secret"):
         check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
     if operation == "assign_task":
-        content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"])
+        clear = make_task_mover(actor, cluster).clear
+        content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"], clear)
     if operation == "delete_erasure":
         _check_no_backup_has(actor, cluster, str(name))
     return _run(

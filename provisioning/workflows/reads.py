@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, urlencode
 
+from common.errors import NotFound
 from provisioning.errors import ViewUnreachable
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import ViewTokens, send
 from provisioning.workflows.contract import Json, find_read_route
 from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter
+from provisioning.workflows.task_people import without_inherited
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -47,4 +49,8 @@ def query(
     missing = response.get("view", {}).get("missing_cells")
     if missing and not may_lack_cells:
         raise ViewUnreachable(f"The history of cell {missing[0]} does not answer. Try again soon.")
+    if route.id == "list_tasks":
+        response["items"] = without_inherited(actor, response["items"])
+    if route.id == "get_task" and not without_inherited(actor, [response]):
+        raise NotFound("You have no such task. An earlier holder of your address has done it.")
     return add_backups(actor, cluster, response) if route.path.startswith("erasures") else response

@@ -3,56 +3,81 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable, Sequence
+from datetime import datetime
 from functools import cache
 from urllib.parse import quote
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import F
+from django.db.models import F, Q
 
 from common.errors import InvalidRequest
 from provisioning.selectors.clusters import is_within
+from provisioning.workflows.contract import Json
 from tenants.actor import Actor, PrincipalKind
-from tenants.models import GroupMember, MemberGroup, Membership
+from tenants.db_time import database_now
+from tenants.models import AddressLoss, FormerAddress, GroupMember, MemberGroup, Membership
 from tenants.naming import fold_name
 from tenants.roles import TASK_ROLES, Permission
+from tenants.services.former_addresses import former_addresses
 
 # With the most groups that a member can have, a token stays within an engine's 8,192 characters.
 MAX_ADDRESSES = 10
+MAX_FORMER_ADDRESSES = 5
 MAX_COLLEAGUES = 500
 
+# `TaskMover.clear` for the cluster in question.
+Clear = Callable[[Sequence[FormerAddress]], list[FormerAddress]]
 
-def identify(actor: Actor) -> list[str]:
-    """Return the scopes that name a member's verified addresses and groups. Two queries."""
+
+def identify(actor: Actor, clear: Clear = list) -> list[str]:
+    """Return the scopes that name a member's present and former addresses, and their groups. Usually three queries."""
     if actor.kind is not PrincipalKind.PERSON:
         return []
-    addresses = _list_addresses(actor.principal_id)
+    present, former = _find_addresses(actor.organization, UUID(actor.principal_id), clear)
     groups = MemberGroup.objects.for_organization(actor.organization)
     names = groups.filter(places__membership__user=UUID(actor.principal_id)).values_list("name", flat=True)
     return [
-        *(f"address:{quote(it, safe='@')}" for it in addresses[:1]),
-        *(_digest("user", it) for it in addresses),
-        *(_digest("group", it) for it in names),
+        *(f"address:{quote(it, safe='@')}" for it in present[:1]),
+        *(digest_of("user", it) for it in [*present, *former]),
+        *(digest_of("group", it) for it in names),
     ]
 
 
-def check_assignee(actor: Actor, cluster_id: UUID, address: str) -> str:
+def check_assignee(actor: Actor, cluster_id: UUID, address: str, clear: Clear) -> str:
     """Return the address in lower case. Raises `InvalidRequest` if no member would see a task that has it."""
     address = fold_name(address)
-    owner = EmailAddress.objects.filter(
-        email__iexact=address,
-        verified=True,
-        user__is_active=True,
-        user__closes_at=None,
-        user__memberships__organization=actor.organization,
-        user__memberships__role__in=TASK_ROLES,
-    ).first()
-    if owner is None or owner.email not in _list_addresses(owner.user_id):
+    owners = EmailAddress.objects.filter(email__iexact=address, verified=True).values("user")
+    members = Membership.objects.for_organization(actor.organization).filter(
+        Q(user__in=owners) | Q(awaited_address=address), role__in=TASK_ROLES, user__is_active=True, user__closes_at=None
+    )
+    member = members.order_by("-awaited_address").first() if address else None
+    if member is None or address not in _find_addresses(actor.organization, member.user_id, clear)[0]:
         raise InvalidRequest("No member who can work on tasks has verified this e-mail address.", field="assignee")
-    member = Membership.objects.for_organization(actor.organization).filter(user=owner.user_id).first()
-    if member is None or not is_within(member.effective_limits, cluster_id):
+    if not is_within(member.effective_limits, cluster_id):
         raise InvalidRequest("This member’s limits do not include this cluster.", field="assignee")
-    return str(owner.email).lower()
+    return address
+
+
+def placeholder_of(row: FormerAddress) -> str:
+    """Return the assignee of a person's tasks once their former address has gone to another member."""
+    return f"{row.address[:200]} (earlier holder {row.pk.hex[:6]})"
+
+
+def without_inherited(actor: Actor, tasks: list[Json]) -> list[Json]:
+    """Leave out the tasks that an earlier holder of the member's address has done. Those cannot be moved."""
+    done = [it for it in tasks if it["is_mine"] and it["ended_at"]]
+    if not done or Permission.TASKS_MANAGE in actor.permissions:
+        return tasks
+    rows = former_addresses(actor.organization).filter(address__in={fold_name(it["assignee"]) for it in done})
+    reused = {row.address: row.reused_at for row in rows if row.reused_at}
+    inherited = {
+        it["key"]
+        for it in done
+        if (since := reused.get(fold_name(it["assignee"]))) and datetime.fromisoformat(it["ended_at"]) < since
+    }
+    return [it for it in tasks if it["key"] not in inherited]
 
 
 def list_colleagues(actor: Actor, cluster_id: UUID) -> list[str]:
@@ -76,11 +101,35 @@ def list_colleagues(actor: Actor, cluster_id: UUID) -> list[str]:
     return [it.user.email for it in first if admits(it.effective_limits, cluster_id)]
 
 
-def _list_addresses(user_id: UUID | str) -> list[str]:
-    verified = EmailAddress.objects.filter(user_id=user_id, verified=True).order_by("-primary", "pk")
-    return list(verified.values_list("email", flat=True)[:MAX_ADDRESSES])
+def _find_addresses(organization_id: UUID, user_id: UUID, clear: Clear) -> tuple[list[str], list[str]]:
+    """Return a member's present addresses, and the other assignees that stand for the member."""
+    member = Membership.objects.for_organization(organization_id).filter(user=user_id)
+    found = list(
+        member.filter(user__emailaddress__verified=True)
+        .order_by("-user__emailaddress__primary", "user__emailaddress__pk")
+        .values_list("pk", "awaited_address", "user__emailaddress__email")
+    )
+    if not found:
+        return [], []
+    member_id, awaited, _ = found[0]
+    present = [it.lower() for it in (awaited, *(address for *_, address in found)) if it][:MAX_ADDRESSES]
+    known = former_addresses(organization_id)
+    had = known.filter(membership_id=member_id).values("address")
+    rows = list(known.filter(Q(address__in=present) | Q(address__in=had)))
+    own = [row for row in rows if row.membership_id == member_id]
+    # A member can also gain an address by confirming it in their account.
+    gained = set(present) - {row.address for row in own}
+    for row in rows:
+        if row.address in gained and not row.reused_at and row.account_id != user_id:
+            row.reused_at = database_now()
+            row.save(update_fields=["reused_at"])
+    withheld = {row.address for row in clear([row for row in rows if row.reused_at])}
+    # The account may still have an address that is another member's by now.
+    withheld |= {row.address for row in own if row.reused_at and row.reason == AddressLoss.RENAMED}
+    former = [placeholder_of(row) if row.reused_at else row.address for row in own[-MAX_FORMER_ADDRESSES:]]
+    return [it for it in present if it not in withheld], [it for it in former if it not in withheld]
 
 
-def _digest(kind: str, name: str) -> str:
-    """The engine's `name_digest` computes the same."""
+def digest_of(kind: str, name: str) -> str:
+    """Return a name's scope. The engine's `name_digest` computes the same."""
     return f"{kind}:{hashlib.sha256(fold_name(name).encode()).hexdigest()[:32]}"

@@ -23,6 +23,7 @@ from tenants.services import groups
 from tenants.services.limits import limit_group
 
 _GroupName = documented(serializers.CharField, type="string", minLength=1, maxLength=MAX_GROUP_NAME_LENGTH)
+_ROLE_HELP = "The role of its members, except the owner. Of several groups' roles, the highest counts."
 
 
 class GroupBody(StrictSerializer):
@@ -30,10 +31,11 @@ class GroupBody(StrictSerializer):
 
     name = _GroupName(allow_blank=True)
     limits = AccessLimits()
+    role = serializers.CharField(required=False, allow_null=True, help_text=_ROLE_HELP)
 
 
 class GroupChangeBody(GroupBody):
-    """A group's new name or limits. Omitted fields are unchanged."""
+    """A group's new name, limits or role. Omitted fields are unchanged."""
 
     name = _GroupName(allow_blank=True, required=False)
 
@@ -46,6 +48,7 @@ class GroupShape(ResponseSchema):
     member_count = serializers.IntegerField(help_text="`GET /members?group=ID` lists them.")
     created_at = serializers.DateTimeField()
     limits = AccessLimits()
+    role = serializers.CharField(allow_null=True, help_text=_ROLE_HELP)
 
 
 class GroupsView(StrictView):
@@ -78,13 +81,15 @@ class GroupView(StrictView):
     @extend_schema(operation_id="rename_group", request=GroupChangeBody, responses=GroupShape)
     @idempotent()
     def patch(self, request: Request, group_id: UUID) -> Response:
-        """Change the group's limits or name. Its members see the tasks that have the new name."""
+        """Change the group's limits, role or name. Its members see the tasks that have the new name."""
         if not (body := read_body(GroupChangeBody, request)):
-            raise serializers.ValidationError({"name": ["Send a name, limits, or both."]})
+            raise serializers.ValidationError({"name": ["Send a name, limits or a role."]})
         if "name" in body:
             group = groups.rename_group(actor=actor_in(request), group_id=group_id, name=body["name"])
         if "limits" in body:
             group = limit_group(actor=actor_in(request), group_id=group_id, limits=body["limits"])
+        if "role" in body:
+            group = groups.set_group_role(actor=actor_in(request), group_id=group_id, role=body["role"])
         return Response(GroupShape(group).data)
 
     @extend_schema(operation_id="delete_group", request=None, responses={204: None})

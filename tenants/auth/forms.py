@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from allauth.account.forms import AddEmailForm, ResetPasswordForm, SignupForm
-from allauth.account.models import EmailAddress
 from allauth.core import context
 from django.core.exceptions import ValidationError
 
 from tenants.auth import sign_up
 from tenants.models import User
+from tenants.recovery import may_recover
 
 
 class RestrictedSignupForm(SignupForm):
@@ -34,15 +34,10 @@ class RestrictedAddEmailForm(AddEmailForm):
 
 
 class RestrictedResetPasswordForm(ResetPasswordForm):
-    """Treats an unconfirmed address of a confirmed account as unknown. It may be mistyped, and reach a stranger."""
+    """Treats an address as unknown if it may reach somebody other than the account's user."""
 
     def clean_email(self) -> str:
         """Keep the accounts that this address may reset. The page is the same if none remains."""
         address = super().clean_email()
-        self.users: list[User] = [user for user in self.users if _may_reset(user, address.lower())]
+        self.users: list[User] = [user for user in self.users if may_recover(user, address)]
         return address
-
-
-def _may_reset(user: User, address: str) -> bool:
-    confirmed = EmailAddress.objects.filter(user=user, verified=True).values_list("email", flat=True)
-    return not confirmed or address in confirmed

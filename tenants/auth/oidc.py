@@ -6,7 +6,7 @@ import logging
 import re
 import secrets
 from http import HTTPStatus
-from typing import Any
+from typing import Any, cast
 from urllib.parse import urlencode
 
 from allauth.core.exceptions import ImmediateHttpResponse
@@ -26,7 +26,9 @@ from tenants.auth.oidc_provider import fetch_claims, make_client
 from tenants.federation.oidc_client import CodeRefused, ProtocolError
 from tenants.models import User
 from tenants.outbound import OutboundFailed
+from tenants.recovery import may_recover
 from tenants.services import accounts
+from tenants.services.federation.account_addresses import follow_provider
 
 log = logging.getLogger(__name__)
 
@@ -91,8 +93,9 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
         return [SocialApp(provider="openid_connect", provider_id=PROVIDER_ID, settings=options, **client)]
 
     def pre_social_login(self, request: HttpRequest, sociallogin: SocialLogin) -> None:
-        """Link an identity that signs in for the first time to its account."""
+        """Link an identity that signs in for the first time to its account, and follow a known one's address."""
         if sociallogin.is_existing:
+            _follow_address(request, sociallogin)
             return
         try:
             with transaction.atomic():
@@ -105,6 +108,13 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
             page = refusal_page(request, "You cannot sign in", error.message, target=sociallogin.state.get("next"))
             raise ImmediateHttpResponse(page) from error
         sociallogin.user, sociallogin.account = identity.user, identity
+
+
+def _follow_address(request: HttpRequest, login: SocialLogin) -> None:
+    user = cast(User, login.user)
+    for address in login.email_addresses:
+        if address.verified and user.is_active and not sign_up.address_refusal(address.email):
+            follow_provider(actor=actor_for(request, user), user=user, address=address.email)
 
 
 def _verified_address(login: SocialLogin) -> str:
@@ -134,6 +144,8 @@ def _account_of(request: HttpRequest, address: str) -> User:
             f"{address} belongs to an account, but is not its primary address. Sign in to that account another way, "
             "then make the address primary or remove it. If you cannot, ask an operator for help."
         )
+    if not may_recover(user, address):
+        raise NotPermitted(f"The account of its previous holder still has {address}. Ask an operator for help.")
     return user
 
 

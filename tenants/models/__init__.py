@@ -2,6 +2,7 @@
 
 from tenants.models.closures import Closure, ClosureState
 from tenants.models.credentials import Audience, Credential, CredentialSecret, SigningKey
+from tenants.models.departures import AddressLoss, Departure, FormerAddress
 from tenants.models.logins import Login
 from tenants.models.mails import MailKind, OutgoingMail
 from tenants.models.organizations import (
@@ -20,6 +21,7 @@ from tenants.models.users import OperatorToken, User, UserManager, all_operator_
 from tenants.models.webhooks import Webhook, WebhookDelivery
 
 __all__ = [
+    "AddressLoss",
     "Audience",
     "AuditEvent",
     "CacheEntry",
@@ -27,7 +29,9 @@ __all__ = [
     "ClosureState",
     "Credential",
     "CredentialSecret",
+    "Departure",
     "Domain",
+    "FormerAddress",
     "FormerMember",
     "GroupMember",
     "IdempotencyRecord",

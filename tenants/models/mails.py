@@ -37,6 +37,8 @@ class MailKind(models.TextChoices):
     CHARGE_FAILED = "charge_failed"
     OPERATOR_ACTION = "operator_action"
     CLOSURE = "closure"
+    ADDRESS_CHANGED = "address_changed"
+    DEPARTURE = "departure"
 
 
 class OutgoingMail(models.Model):

@@ -69,6 +69,12 @@ class Membership(OwnedByOrganization):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     # Who this is at the organization's identity provider, from the first sign-in on.
     subject_digest = models.CharField(max_length=64, default="", db_default="", editable=False)
+    # The address that the provider sent last.
+    provider_address = models.CharField(max_length=254, default="", db_default="", editable=False)
+    # The member's address in the directory, while their account cannot have it. See `federation.addresses`.
+    awaited_address = models.CharField(max_length=254, default="", db_default="", editable=False)
+    # Set while groups decide on `role`: the role that the member returns to.
+    own_role = models.CharField(max_length=16, default="", db_default="", editable=False)
     limits = models.JSONField(null=True, editable=False)
     # The union of the limits of the member's groups. Triggers keep it; see the migration `limits`.
     group_limits = models.JSONField(null=True, editable=False)
@@ -108,6 +114,8 @@ class MemberGroup(OwnedByOrganization):
     external_id = models.CharField(max_length=255, default="", db_default="", editable=False)
     limits = models.JSONField(null=True, editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    modified_at = models.DateTimeField(db_default=Now(), editable=False)
+    role = models.CharField(max_length=16, null=True, editable=False)
 
     class Meta:
         constraints = [models.UniqueConstraint(F("organization"), Lower("name"), name="group_name_once")]

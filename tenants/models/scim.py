@@ -41,6 +41,7 @@ class ScimUser(OwnedByOrganization):
     former_access = models.JSONField(null=True)
     group_ids = ArrayField(models.UUIDField(), default=list)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    modified_at = models.DateTimeField(db_default=Now(), editable=False)
 
     class Meta:
         constraints = [

@@ -64,14 +64,28 @@ def claim_address(*, address: str) -> User:
         return user  # a concurrent request was first
     if addresses.filter(verified=True).exists():
         raise Conflict(f"Another account uses {address} without having confirmed it. Confirm or remove it there first.")
-    addresses.delete()
+    reset_account(user=user, address=address)
+    return user
+
+
+def reset_account(*, user: User, address: str) -> None:
+    """Leave an account only this address, and no way to sign in that does not prove the address first."""
+    EmailAddress.objects.filter(user=user).delete()
     Authenticator.objects.filter(user=user).delete()
     remove_identities(user=user)
     end_all_sessions(user=user)
     user.set_unusable_password()
-    user.save(update_fields=["password"])
+    user.email = address
+    user.save(update_fields=["email", "password"])
     EmailAddress.objects.create(user=user, email=address, verified=True, primary=True)
-    return user
+
+
+def make_primary(*, user: User, address: str) -> None:
+    """Make a proven address the one to which the account's mails go."""
+    EmailAddress.objects.filter(user=user).update(primary=False)
+    EmailAddress.objects.update_or_create(user=user, email=address, defaults={"verified": True, "primary": True})
+    user.email = address
+    user.save(update_fields=["email"])
 
 
 @transaction.atomic

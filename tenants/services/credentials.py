@@ -24,10 +24,11 @@ from tenants.errors import CredentialLimit, NameTaken
 from tenants.limits import Limits
 from tenants.models import Audience, Credential, CredentialSecret
 from tenants.naming import clean_name
-from tenants.roles import API_SCOPES, Permission
+from tenants.roles import ADMIN_SCOPES, API_SCOPES, Permission
 from tenants.scoping import OrganizationQuerySet
 from tenants.selectors import UNSET, Unset
 from tenants.services import delegation
+from tenants.services.grants import end_lapsed_grants
 from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_organization
 from tenants.services.revocations import revoke_tokens
@@ -215,6 +216,7 @@ def update_credential(
     if grants_more:
         _keep_within_rights(actor, credential, enforces_scopes=enforces_scopes)
     _save_changes(actor, credential, changes)
+    _end_grants_of(credential)
     for child in _lock_children(credential):
         if is_disabled:
             update_credential(actor=actor, credential_id=child.pk, is_disabled=True)
@@ -235,6 +237,7 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
     credential.save(update_fields=["revoked_at"])
     revoke_tokens(credential)
     audit.record(actor, action="credential.revoked", target=credential, changes={"name": (credential.name, None)})
+    _end_grants_of(credential)
     for child in _lock_children(credential):
         revoke_credential(actor=actor, credential_id=child.pk)
 
@@ -392,6 +395,11 @@ def _require_unique_name(actor: Actor, audience_id: UUID | None, name: str) -> N
 
 def _live(actor: Actor, audience_id: UUID | None) -> OrganizationQuerySet[Credential]:
     return Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
+
+
+def _end_grants_of(credential: Credential) -> None:
+    if not ADMIN_SCOPES.isdisjoint(credential.scopes):
+        end_lapsed_grants(credential.organization_id)
 
 
 def _lock_children(credential: Credential) -> list[Credential]:

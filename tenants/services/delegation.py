@@ -21,6 +21,8 @@ def require_rights_of(actor: Actor, role: str) -> None:
 
 def require_rights_over(actor: Actor, group: MemberGroup) -> None:
     """Raise `NotPermitted` unless the actor may manage each member. The group decides on their tasks and clusters."""
+    if group.role:
+        require_rights_of(actor, group.role)
     for role in group.places.order_by("membership__role").values_list("membership__role", flat=True).distinct():
         require_rights_of(actor, role)
 

@@ -16,17 +16,16 @@ def bar_member(membership: Membership) -> None:
     organization_id = membership.organization_id
     _end_sessions(organization_id, user_id=membership.user_id)
     entries = ScimUser.objects.for_organization(organization_id).filter(user=membership.user_id)
+    role = membership.own_role or membership.role
     entries.update(
-        former_access={name: getattr(membership, name) for name in ("role", "limits", "group_limits")},
+        former_access={"role": role, "limits": membership.limits, "group_limits": membership.group_limits},
         group_ids=list(membership.places.values_list("group", flat=True)),
     )
     if Domain.objects.for_organization(organization_id).exists():
         addresses = EmailAddress.objects.filter(user_id=membership.user_id, verified=True)
         names = {membership.user.email, *(row.email for row in addresses), *(row.address for row in entries)}
-        for name in {*names, membership.subject_digest} - {""}:
-            bar_address(
-                organization_id, name, role=membership.role, was_limited=membership.effective_limits is not None
-            )
+        for name in {*names, membership.awaited_address, membership.subject_digest} - {""}:
+            bar_address(organization_id, name, role=role, was_limited=membership.effective_limits is not None)
 
 
 def bar_address(organization_id: UUID, address: str, **access: object) -> None:

@@ -18,11 +18,16 @@ from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.errors import BeingClosed, InvalidMember, InvitationUnusable
 from tenants.limits import Limits
-from tenants.models import Invitation, MailKind, Membership, Organization, User
+from tenants.models import AddressLoss, Invitation, MailKind, Membership, Organization, User
 from tenants.roles import Permission
 from tenants.scoping import OrganizationQuerySet, acting_in, scope
 from tenants.selectors import UNSET, Unset
+from tenants.services.address_reuse import (
+    free_address,
+)
 from tenants.services.delegation import require_rights_of
+from tenants.services.former_addresses import former_addresses, record_arrival
+from tenants.services.grants import end_lapsed_grants, find_lapsed
 from tenants.services.limits import save_limits
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import grantable_role, lock_organization
@@ -48,7 +53,10 @@ def invite_member(
     address = clean_address(email)
     new_role = grantable_role(actor, role)
     organization = lock_organization(actor.organization)
+    end_lapsed_grants(organization.pk)
     _require_new_address(organization, address)
+    # Its previous holder must not find the invitation in their account.
+    free_address(actor, organization.pk, address, after=[AddressLoss.DELETED])
     require_seat(organization, member_limit, pending=pending_invitations(organization.pk).count())
     expires_at = database_now() + INVITATION_LIFETIME
     invitation = Invitation(
@@ -118,8 +126,12 @@ def revoke_invitation(*, actor: Actor, invitation_id: UUID) -> None:
 
 
 @transaction.atomic
-def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) -> Organization:
+def accept_invitation(
+    *, actor: Actor, token: str, member_limit: MemberLimit, awaited_address: str = ""
+) -> Organization:
     """Accept an invitation. The user must have confirmed the address that it was sent to.
+
+    Only the organization's provider may name an `awaited_address`, which then counts as confirmed.
 
     Raises:
         InvitationUnusable: accepted, revoked or expired, meant for another address, or during a suspension.
@@ -133,7 +145,9 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
     with acting_in(presented.organization_id):
         organization = lock_organization(presented.organization_id)
         invitation = Invitation.objects.select_for_update().get(pk=presented.pk)
-        _require_usable(invitation, actor)
+        _require_usable(invitation)
+        if invitation.email != awaited_address:
+            _require_addressee(invitation, actor)
         if organization.closes_at:
             raise InvitationUnusable("This organization is being closed.")
         if User.objects.filter(pk=actor.principal_id, closes_at__isnull=False).exists():
@@ -141,7 +155,7 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
         if organization.suspension_reason:
             raise InvitationUnusable("This organization is suspended. Try again when an operator has lifted that.")
         require_seat(organization, member_limit, pending=0)
-        _join(invitation, actor)
+        _join(invitation, actor, awaited_address)
     return organization
 
 
@@ -155,19 +169,27 @@ def _find_by_token(token: str) -> Invitation:
     return invitation
 
 
-def _require_usable(invitation: Invitation, actor: Actor) -> None:
+def _require_usable(invitation: Invitation) -> None:
     if invitation.accepted_at:
         raise InvitationUnusable("This invitation has already been accepted.")
     if invitation.revoked_at:
         raise InvitationUnusable("This invitation was revoked. Ask the sender for a new one.")
     if invitation.expires_at <= database_now():
         raise InvitationUnusable("This invitation has expired. Ask the sender for a new one.")
+    if find_lapsed(invitation.organization_id, [invitation.pk]):
+        raise InvitationUnusable("The sender of this invitation may no longer invite. Ask an admin for a new one.")
+
+
+def _require_addressee(invitation: Invitation, actor: Actor) -> None:
+    lost = former_addresses(invitation.organization_id).filter(reason=AddressLoss.RENAMED)
+    if lost.filter(account_id=actor.principal_id, address=invitation.email).exists():
+        raise InvitationUnusable("This invitation is for the next holder of your former address.")
     owned = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True, email__iexact=invitation.email)
     if not owned.exists():
         raise InvitationUnusable("This invitation was sent to another address. Sign in with that address to accept it.")
 
 
-def _join(invitation: Invitation, actor: Actor) -> None:
+def _join(invitation: Invitation, actor: Actor, awaited_address: str) -> None:
     members = Membership.objects.for_organization(invitation.organization_id)
     if members.filter(user_id=actor.principal_id).exists():
         raise InvalidMember("You are already a member of this organization.")
@@ -176,7 +198,9 @@ def _join(invitation: Invitation, actor: Actor) -> None:
         user_id=actor.principal_id,
         role=invitation.role,
         limits=invitation.limits,
+        awaited_address=awaited_address,
     )
+    record_arrival(membership)
     invitation.accepted_at = database_now()
     invitation.save(update_fields=["accepted_at"])
     audit.record(

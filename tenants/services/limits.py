@@ -14,6 +14,7 @@ from tenants.limits import KEPT_WHILE_LIMITED, MAX_CLUSTERS, STAGES, Limits, Sto
 from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership, ScimToken, User
 from tenants.roles import Permission, Role
 from tenants.services.delegation import require_rights_of, require_rights_over
+from tenants.services.grants import end_lapsed_grants
 from tenants.services.organizations import lock_member, lock_organization
 
 
@@ -27,6 +28,7 @@ def limit_member(*, actor: Actor, membership_id: UUID, limits: Limits | None) ->
         raise InvalidMember("The owner always has all clusters, and cannot be limited.", field="limits")
     if changes := save_limits(member, limits):
         refuse_lockout(actor)
+        end_lapsed_grants(actor.organization)
         changes["email"] = (None, member.user.email)
         audit.record(actor, action="member.limits_changed", target=member, changes=changes)
     return member
@@ -43,6 +45,7 @@ def limit_group(*, actor: Actor, group_id: UUID, limits: Limits | None) -> Membe
         # The database computes the column again. None tells it that lifting a member's last limits is intended.
         Membership.objects.filter(places__group=group).update(group_limits=None)
         refuse_lockout(actor)
+        end_lapsed_grants(actor.organization)
         changes["group"] = (None, group.name)
         audit.record(actor, action="group.limits_changed", target=group, changes=changes)
     return group

@@ -18,7 +18,9 @@ from tenants.roles import Permission, Role, grantable_with, permissions_of
 from tenants.scoping import acting_in
 from tenants.selectors import own_membership
 from tenants.services.delegation import require_rights_of
+from tenants.services.departures import record_departure
 from tenants.services.former_members import bar_member
+from tenants.services.grants import end_lapsed_grants
 from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
 # For higher layers. It is sent with the `organization`, in its scope, once it has its owner.
@@ -67,6 +69,7 @@ def change_role(*, actor: Actor, membership_id: UUID, role: str) -> Membership:
 
     Raises:
         InvalidMember: no such role, or one that the actor may not grant.
+        Conflict: a group sets the member's role.
         LastOwner: the owner's role changes only through a transfer.
         NotFound, NotPermitted.
     """
@@ -75,7 +78,10 @@ def change_role(*, actor: Actor, membership_id: UUID, role: str) -> Membership:
     membership = lock_member(actor, membership_id)
     _refuse_owner(membership)
     require_rights_of(actor, membership.role)
+    if membership.own_role and new_role != membership.role:
+        raise Conflict("A group sets this member’s role. Change the group’s role, or take the member out of it.")
     _set_role(actor, membership, new_role)
+    end_lapsed_grants(actor.organization)
     return membership
 
 
@@ -101,7 +107,9 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
         changes={"email": (membership.user.email, None), "role": (membership.role, None), **limited},
     )
     bar_member(membership)
+    record_departure(membership)
     membership.delete()
+    end_lapsed_grants(actor.organization)
 
 
 def leave_organization(*, actor: Actor) -> None:
@@ -161,7 +169,9 @@ def replace_owner(*, actor: Actor, organization_id: UUID, email: str) -> None:
         raise InvalidMember(f"No active account has confirmed {email}. Ask the user to sign up first.", field="email")
     if owner is not None:
         _set_role(actor, owner, Role.ADMIN)
-    members.update_or_create(organization=organization, user=address.user, defaults={"role": Role.OWNER.value})
+    members.update_or_create(
+        organization=organization, user=address.user, defaults={"role": Role.OWNER.value, "own_role": ""}
+    )
     change = (owner.user.email if owner else None, address.user.email)
     audit.record(actor, action="operator.organization.handed_over", target=organization, changes={"owner": change})
 
@@ -216,7 +226,8 @@ def _refuse_owner(membership: Membership) -> None:
 def _set_role(actor: Actor, membership: Membership, role: Role) -> None:
     before, membership.role = membership.role, role.value
     if before != role.value:
-        membership.save(update_fields=["role"])
+        membership.own_role = ""
+        membership.save(update_fields=["role", "own_role"])
         audit.record(
             actor, action="member.role_changed", target=membership, changes={"role": (before, membership.role)}
         )

@@ -16,6 +16,7 @@ from tenants.db_time import database_now
 from tenants.models import Organization
 from tenants.naming import clean_reason
 from tenants.roles import SUPPORT_ACCESS, OperatorRole, Permission
+from tenants.services.grants import find_lapsed
 from tenants.services.organizations import lock_organization
 
 MAX_HOURS = 7 * 24
@@ -30,9 +31,11 @@ class SupportGrant:
 
 
 def find_grant(organization_id: UUID) -> SupportGrant | None:
-    """Return the organization's grant, unless it has ended. One query."""
+    """Return the organization's grant, unless it or its grantor's right has ended."""
     row = Organization.objects.filter(pk=organization_id, support_until__gt=Now()).first()
-    return SupportGrant(row.support_until, row.support_sees_variables) if row and row.support_until else None
+    if row is None or row.support_until is None or find_lapsed(row.pk, [row.pk]):
+        return None
+    return SupportGrant(row.support_until, row.support_sees_variables)
 
 
 @transaction.atomic

@@ -29,6 +29,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/invitations/<uuid:invitation_id>"): {"limits": {"stages": ["dev"]}},
     ("post", "/api/v1/scim-tokens"): {"name": "more"},
     ("patch", "/api/v1/scim-tokens/<uuid:scim_token_id>"): {"name": "renamed"},
+    ("post", "/api/v1/departures/<uuid:departure_id>/settlement"): {"keeps_credentials": False},
     ("post", "/api/v1/groups"): {"name": "more"},
     ("patch", "/api/v1/groups/<uuid:group_id>"): {"name": "renamed"},
     ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
+from uuid import uuid4
 
 import pytest
 from django.apps import apps
@@ -17,7 +18,7 @@ from provisioning import services
 from provisioning.models import Cluster
 from provisioning.services import access
 from tenants import services as tenancy
-from tenants.models import Organization
+from tenants.models import Departure, Organization
 from tenants.services import groups
 from tenants.services.federation.scim_tokens import create_token
 from tests.automation import make_login, make_rule, make_webhook
@@ -91,6 +92,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     ids = {
         "domain_id": str(make_domain(owner.organization, "other.example").pk),
         "scim_token_id": str(create_token(actor=owner.actor, name=unique("directory"))[0].pk),
+        "departure_id": str(Departure.objects.create(pk=uuid4(), organization=owner.organization).pk),
         "group_id": str(group.pk),
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),

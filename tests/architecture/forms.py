@@ -86,6 +86,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/groups/<uuid:group_id>/limits": {"is_limited": "on"},
     "/member-invitations/<uuid:invitation_id>/limits": {"is_limited": "on"},
     "/members/<uuid:membership_id>/limits": {"is_limited": "on"},
+    "/groups/<uuid:group_id>/role": {"role": "developer"},
     "/groups": {"name": "more"},
     "/groups/<uuid:group_id>": {"name": "renamed"},
     "/members": {"email": "someone@example.com", "role": "viewer"},

@@ -1,5 +1,7 @@
 """Rows of webhooks, sign-in, logins, SCIM and revocations. A restore brings back all but the logins."""
 
+from uuid import uuid4
+
 from django.db.models.functions import Now
 
 from tenants import models
@@ -17,6 +19,8 @@ def add_rows():
     models.IdentityProvider.objects.create(**own, protocol="oidc", secret_sealed=encrypt(SECRET))
     models.Domain.objects.create(**own, name="example.com")
     models.FormerMember.objects.create(**own, digest="former")
+    models.FormerAddress.objects.create(**own, membership_id=member.pk, account_id=member.user_id)
+    models.Departure.objects.create(**own, pk=uuid4())
     models.Login.objects.create(**own, membership=member, scopes=[], family_digest="family", expires_at=Now())
     models.ScimToken.objects.create(**own, digest="token")
     models.ScimUser.objects.create(**own, user_name="Zoë", user_id=member.user_id)

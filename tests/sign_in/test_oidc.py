@@ -21,6 +21,7 @@ from tenants.auth import oidc_provider
 from tenants.federation import oidc_client
 from tenants.models import OutgoingMail, User
 from tests.e2e.page_checks import PageChecker
+from tests.factories import make_membership, make_person
 from tests.sign_in.identity_provider import CLIENT_SECRET
 from tests.sign_in.visitor import (
     PASSWORD,
@@ -101,6 +102,15 @@ def test_a_known_identity_keeps_its_account_whatever_its_address_becomes(round_t
     assert signed_in_as(round_trip(claims | {"email": new_user().email}).client) == address
     User.objects.filter(email=address).update(is_active=False)
     assert path_of(round_trip(claims)) == "/accounts/inactive/"
+
+
+def test_an_account_follows_a_rename_and_frees_its_former_address(round_trip):
+    round_trip(claims := claims_of(former := new_address()))
+    user = User.objects.get(email=former)
+    committed(lambda: make_membership(make_person().organization, user=user))
+    round_trip(claims | {"email": (address := new_address())})
+    assert [it.email for it in EmailAddress.objects.filter(user=user)] == [address]
+    assert signed_in_as(round_trip(claims_of(former)).client) == former
 
 
 def test_a_verified_address_links_an_existing_account(round_trip, use_provider):

@@ -16,7 +16,8 @@ class Directory:
     """A directory's client, for an organization that has verified corp.example."""
 
     def __init__(self, owner, **settings):
-        Domain.objects.create(organization=owner.organization, name="corp.example", verified_at=timezone.now())
+        verified = {"verified_at": timezone.now()}
+        Domain.objects.get_or_create(organization=owner.organization, name="corp.example", defaults=verified)
         _, secret = scim_tokens.create_token(actor=owner.actor, name="Directory", role="developer", **settings)
         self.client = WebClient(headers={"Authorization": f"Bearer {secret}"})
 
@@ -40,6 +41,9 @@ class Directory:
         listed = [{key: it for key, it in zip(names, row, strict=False) if it is not None} for row in operations]
         body = {"schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": listed}
         return self.send("PATCH", path, body, status)
+
+    def rename(self, path, address, status=None):
+        self.patch(path, ("replace", "userName", address), status=status)
 
     def activate(self, path, is_active, status=None):
         self.patch(path, ("replace", None, {"active": is_active}), status=status)

@@ -17,7 +17,7 @@ def test_a_group_is_filled_renamed_and_deleted_with_one_event_each(api, alice, b
     client = api(alice)
     group_id = create(client, " Büro ").json()["id"]
     group = f"/api/v1/groups/{group_id}"
-    assert [create(client, it).status_code for it in ("BU\u0308RO", "", "a" * 101, "a\u202e")] == [409, 400, 400, 400]
+    assert [create(client, it).status_code for it in ("BU\u0308RO", "", "a" * 257, "a\u202e")] == [409, 400, 400, 400]
     assert api(charlie).get(group).status_code == 404
     assert api(bob).put(f"{group}/members/{bob.membership.pk}").status_code == 403
     added = [client.put(f"{group}/members/{it.membership.pk}").status_code for it in (bob, bob, alice, charlie)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
+from uuid import uuid4
 
 import pytest
 from celery import Celery
@@ -16,7 +17,7 @@ from config import celery_app
 from tenants import mail, services
 from tenants.auth.accounts import AccountAdapter
 from tenants.db_time import database_now
-from tenants.models import MailKind, OutgoingMail
+from tenants.models import Departure, MailKind, OutgoingMail
 from tests.factories import make_invitation, make_organization, make_user
 from tests.tenants.mailbox import make_overdue, queue
 
@@ -94,7 +95,9 @@ def test_every_mail_has_a_subject_a_body_and_a_link(kind: MailKind, settings: An
     invitation, _ = make_invitation(make_organization(name="Tom & Jerry <i>"))
     address_id = str(user.emailaddress_set.get().pk)
     subject_id = address_id if kind is MailKind.CONFIRM_ADDRESS else "password_changed"
-    row = queue(kind=kind, user=user, invitation=invitation, subject_id=subject_id)
+    if kind is MailKind.DEPARTURE:
+        subject_id = str(Departure.objects.create(pk=uuid4(), organization=invitation.organization).pk)
+    row = queue(kind=kind, address=user.email, user=user, invitation=invitation, subject_id=subject_id)
     rendered = mail.render(OutgoingMail.objects.get(pk=row.pk))
     assert rendered is not None
     assert rendered.subject

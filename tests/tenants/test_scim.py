@@ -163,7 +163,8 @@ def test_accounts_the_owner_and_other_organizations_are_out_of_reach(directory, 
     User.objects.filter(pk=ada.user.pk).update(last_login=timezone.now())
     EmailAddress.objects.filter(user=make_user(email="squatted@corp.example")).update(verified=False)
     EmailAddress.objects.create(user=alice.user, email="boss@corp.example", verified=True)
-    accounts = [list(it.objects.order_by("pk").values()) for it in (User, EmailAddress)]
+    existing = [it.objects.exclude(email="renamed@corp.example").order_by("pk") for it in (User, EmailAddress)]
+    accounts = [list(it.values()) for it in existing]
     for name, status in ((charlie.user.email, 400), ("a@sub.corp.example", 400), ("squatted@corp.example", 409)):
         directory.add(name, status)
     directory.add("nameless", emails=[{"value": charlie.user.email}])
@@ -175,7 +176,7 @@ def test_accounts_the_owner_and_other_organizations_are_out_of_reach(directory, 
     directory.activate(owner, False, 409)
     directory.send("DELETE", owner, status=409)
     assert set(Membership.objects.all()) == {alice.membership, charlie.membership, ada.membership}
-    assert accounts == [list(it.objects.order_by("pk").values()) for it in (User, EmailAddress)]
+    assert accounts == [list(it.values()) for it in existing]
 
 
 def test_refusals_leave_nothing_behind_and_never_block_a_deactivation(directory, acorn):

@@ -57,7 +57,7 @@ def test_the_database_finds_users(directory, users):
         f'id eq "{ada}"': {ada},
         'id eq "1"': set(),
         r'userName eq "\u0000"': set(),
-        'meta.lastModified gt "2020-01-01T00:00:00Z"': set(),
+        'meta.lastModified gt "2999-01-01T00:00:00Z"': set(),
         f'id eq "{ada}" and manager eq "{nada}"': set(),
         f'{ENTERPRISE}:manager.value eq "{nada}"': set(),
         f'{ENTERPRISE}:employeeNumber eq "7" or id eq "{ada}"': {ada},

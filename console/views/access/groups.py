@@ -57,12 +57,22 @@ def group_page(request: HttpRequest, actor: Actor, group_id: UUID) -> HttpRespon
         "group": group,
         "members": members,
         "others": others,
+        "roles": selectors.grantable_roles(actor),
         "task_roles": TASK_ROLES,
         "form": form,
         "may_write": Permission.MEMBERS_WRITE in actor.permissions,
         "may_revoke": Permission.MEMBERS_WRITE in actor.for_revoking().permissions,
     }
     return render(request, "console/groups/group.html", context, status=status_of(form))
+
+
+@require_POST
+@organization_page
+def group_role(request: HttpRequest, actor: Actor, group_id: UUID) -> HttpResponse:
+    """Set or clear the role of a group's members."""
+    selectors.group(actor, group_id)
+    change = partial(groups.set_group_role, actor=actor, group_id=group_id, role=request.POST.get("role") or None)
+    return call_and_redirect(request, change, "Role saved.", "console:group", group_id)
 
 
 @require_POST

@@ -33,6 +33,7 @@ from tenants.models import (
 )
 from tenants.services.accounts import end_all_sessions
 from tenants.services.closures import announce
+from tenants.services.departures import record_departure
 from tenants.services.former_members import bar_member
 
 _COPIES = "Earlier backups of Flowplane’s own database, and its logs, for as long as its operators keep those"
@@ -92,6 +93,7 @@ def erase_account(closure: Closure, user: User) -> None:
     left: Any = {row: {"email": (pseudonym, None), "role": (row.role, None)} for row in user.memberships.all()}
     for membership in left:
         bar_member(membership)
+        record_departure(membership)
     audit.record_each(SYSTEM, action="member.removed", changes=left)
     audit.record(SYSTEM, action="account.closed", target=user)
     whole = f"^{pattern}$"

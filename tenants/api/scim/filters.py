@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 import operator
 import re
+from contextlib import suppress
+from datetime import UTC, datetime
 from functools import reduce
 from unicodedata import normalize
 from uuid import UUID
@@ -92,8 +94,13 @@ def _compare_computed(actor: Actor, attribute: str, part: str, node: Comparison)
         return Q(pk__in=parse_ids(node.value))
     if node.op == "eq" and (attribute, part) == ("members", "value"):
         return Q(pk__in=scim_groups.group_ids_of(actor, parse_ids(node.value)))
-    # No resource has a time of its last change.
-    return _NO_ROWS if (attribute, part) == ("meta", "lastmodified") else _ALL_ROWS
+    if (attribute, part) == ("meta", "lastmodified") and node.op in ("gt", "ge"):
+        # The library explains what is wrong with any other value.
+        with suppress(ValueError, OverflowError):
+            if (since := datetime.fromisoformat(str(node.value))).tzinfo:
+                since = since.astimezone(UTC)
+                return Q(modified_at__gte=since) | Q(created_at__gte=since)
+    return _ALL_ROWS
 
 
 def _compare_stored(column: str, attribute: str, part: str, node: Comparison) -> Q:

@@ -140,7 +140,7 @@ class _Storage(ScimStorage):
     def _represent(
         self, kind: ResourceType, rows: Iterable[Any], wanted: FilterNode | None = None
     ) -> list[Resource[Any]]:
-        heads = {it: {"id": str(it.pk), "meta": {"resourceType": kind.name, "created": it.created_at}} for it in rows}
+        heads = {it: {"id": str(it.pk), "meta": _meta_of(kind, it)} for it in rows}
         if kind.name == "User":
             return [UserResource.model_validate(row.attributes | head) for row, head in heads.items()]
         compared = members_compared_in(wanted) if wanted else set()
@@ -149,6 +149,10 @@ class _Storage(ScimStorage):
         return [
             GroupResource.model_validate(_group_attributes(row, users[row.pk]) | head) for row, head in heads.items()
         ]
+
+
+def _meta_of(kind: ResourceType, row: Any) -> dict[str, Any]:
+    return {"resourceType": kind.name, "created": row.created_at, "lastModified": max(row.created_at, row.modified_at)}
 
 
 def _group_attributes(row: Any, user_ids: set[UUID]) -> dict[str, Any]:

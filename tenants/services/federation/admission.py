@@ -8,9 +8,10 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from django.db import transaction
+from django.db.models import Q
 
 from tenants import audit, tokens
-from tenants.actor import Actor
+from tenants.actor import SYSTEM, Actor
 from tenants.errors import InvalidName, SignInRefused
 from tenants.federation.claims import Claims, address_in, claims_refusal, name_in, omission_refusal, values_of
 from tenants.limits import summarize
@@ -19,10 +20,18 @@ from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_name
 from tenants.roles import Role
 from tenants.scoping import scope
 from tenants.services import accounts, invitations
+from tenants.services.address_reuse import (
+    create_stand_in,
+    free_address,
+)
+from tenants.services.federation.addresses import follow_rename, is_rename_pending
 from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.identity_providers import find_provider
+from tenants.services.former_addresses import LEAVING, addresses_of, former_addresses, record_arrival
 from tenants.services.former_members import is_barred
-from tenants.services.groups import MAX_GROUPS_OF_MEMBER
+from tenants.services.grants import end_lapsed_grants
+from tenants.services.group_roles import apply_group_roles
+from tenants.services.groups import MAX_GROUPS_OF_MEMBER, mark_modified
 from tenants.services.invitations import MemberLimit
 from tenants.services.limits import starting_limits
 from tenants.services.mails import queue_mail
@@ -48,20 +57,25 @@ def admit(
     address = _accepted_address(current, claims)
     members = Membership.objects.for_organization(current.organization_id).select_for_update(of=("self",))
     member = members.filter(subject_digest=subject).first()
-    # The directory's new address for a member changes no account.
     listed = ScimUser.objects.for_organization(current.organization_id).filter(address=address, is_active=True)
-    known = member or members.filter(user__in=listed.values("user")).exclude(role=Role.OWNER).first()
-    user = known.user if known else _account_of(address, sign_up_refusal, actor_for)
+    is_addressed = Q(user__in=listed.values("user")) | Q(awaited_address=address)
+    known = member or members.filter(is_addressed).exclude(role=Role.OWNER).first()
+    if known and _is_renamed(known, address):
+        follow_rename(actor_for(known.user), known, former=known.provider_address, address=address)
+    user = known.user if known else _account_of(current, address, subject, sign_up_refusal, actor_for)
     if not user.is_active or user.closes_at:
         raise SignInRefused("Your account is deactivated or being closed.")
     actor = actor_for(user)
     scope(user_id=user.pk)
     if member is None:
         if not members.filter(user=user).first():
-            _join(actor, current, user, subject, member_limit)
+            _join(actor, current, user, address, subject, member_limit)
         member = members.get(user=user)
         _link(actor, member, subject, name_in(claims))
+    members.filter(pk=member.pk).update(provider_address=address)
     _update_groups(actor, current, member, claims)
+    apply_group_roles(actor, member.organization_id, [member.pk], is_checked=False)
+    end_lapsed_grants(member.organization_id)
     audit.record(actor, action="member.signed_in", target=member, changes={"provider": (None, current.name)})
     return member
 
@@ -80,11 +94,33 @@ def _accepted_address(provider: IdentityProvider, claims: Claims) -> str:
     return address
 
 
-def _account_of(address: str, sign_up_refusal: str, actor_for: ActorFor) -> User:
-    user = accounts.find_owner(address=address)
+def _is_renamed(member: Membership, address: str) -> bool:
+    """Return whether the provider's address is news. If it always differs from SCIM's, SCIM's stays."""
+    if member.subject_digest and member.provider_address not in ("", address):
+        return True
+    entries = ScimUser.objects.for_organization(member.organization_id).filter(user=member.user_id, is_active=True)
+    if entries.exclude(address=address).exists():
+        return False
+    if is_rename_pending(member):
+        return True
+    # Earlier releases did not record the provider's address.
+    held = addresses_of(member)
+    is_unknown = not member.provider_address and address not in held
+    return is_unknown and any(is_verified_address(member.organization_id, it) for it in held)
+
+
+def _account_of(
+    provider: IdentityProvider, address: str, subject: str, sign_up_refusal: str, actor_for: ActorFor
+) -> User:
+    earlier = former_addresses(provider.organization_id).filter(address=address, reason__in=LEAVING).last()
+    is_new_person = earlier is not None and earlier.subject_digest not in ("", subject)
+    is_free = free_address(SYSTEM, provider.organization_id, address, after=LEAVING if is_new_person else ())
+    user = accounts.find_owner(address=address) if is_free else None
     if user is None:
         if sign_up_refusal:
             raise SignInRefused(f"{address} has no account. {sign_up_refusal}")
+        if not is_free:
+            return create_stand_in(address)
         if User.objects.filter(email__iexact=address, is_staff=True).exists():
             raise SignInRefused(f"Confirm {address} by mail first.")
         user = accounts.claim_address(address=address)
@@ -98,15 +134,19 @@ def _account_of(address: str, sign_up_refusal: str, actor_for: ActorFor) -> User
     return user
 
 
-def _join(actor: Actor, provider: IdentityProvider, user: User, subject: str, member_limit: MemberLimit) -> None:
+def _join(
+    actor: Actor, provider: IdentityProvider, user: User, address: str, subject: str, member_limit: MemberLimit
+) -> None:
     organization = provider.organization
     pending = invitations.pending_invitations(organization.pk)
-    if invitation := pending.filter(email__iexact=user.email).first():
+    awaited = "" if address == user.email.lower() else address
+    end_lapsed_grants(organization.pk)
+    if invitation := pending.filter(email__iexact=address).first():
         token = tokens.invitation_token(invitation.pk, invitation.expires_at)
-        invitations.accept_invitation(actor=actor, token=token, member_limit=member_limit)
+        invitations.accept_invitation(actor=actor, token=token, member_limit=member_limit, awaited_address=awaited)
         return
-    if not provider.default_role or is_barred(organization.pk, user.email, subject):
-        raise SignInRefused(f"{user.email} is not a member of this organization. Ask an admin for an invitation.")
+    if not provider.default_role or is_barred(organization.pk, address, subject):
+        raise SignInRefused(f"{address} is not a member of this organization. Ask an admin for an invitation.")
     if organization.suspension_reason or organization.closes_at:
         raise SignInRefused("This organization is suspended or being closed, and takes no new members.")
     invitations.require_seat(organization, member_limit, pending=pending.count())
@@ -115,7 +155,9 @@ def _join(actor: Actor, provider: IdentityProvider, user: User, subject: str, me
         user=user,
         role=provider.default_role,
         limits=starting_limits(organization.pk, user.pk, provider.default_limits),
+        awaited_address=awaited,
     )
+    record_arrival(member)
     changes = {"email": (None, user.email), "role": (None, member.role)}
     if limits := member.effective_limits:
         changes["limits"] = (None, summarize(limits))
@@ -127,7 +169,8 @@ def _link(actor: Actor, member: Membership, subject: str, name: str) -> None:
     if member.subject_digest:
         raise SignInRefused(
             f"The member {user.email} is linked to another user at the provider, who may have had this address before. "
-            "Ask an admin to remove that member and to invite you."
+            "If that member has a new address, they must sign in once. Otherwise, ask an admin to remove them "
+            "and to invite you."
         )
     member.subject_digest = subject
     with suppress(InvalidName):
@@ -149,6 +192,7 @@ def _update_groups(actor: Actor, provider: IdentityProvider, member: Membership,
     if len(wanted) > MAX_GROUPS_OF_MEMBER:
         raise SignInRefused(f"A member can be in {MAX_GROUPS_OF_MEMBER} groups. Ask the owner to map fewer of yours.")
     for group in MemberGroup.objects.for_organization(member.organization_id).filter(pk__in=wanted ^ joined):
+        mark_modified([group.pk])
         changes = {"group": [None, group.name], "email": [None, member.user.email]}
         if str(group.pk) in wanted:
             GroupMember.objects.create(organization_id=member.organization_id, group=group, membership=member)

@@ -21,6 +21,7 @@ from tenants.naming import clean_name
 from tenants.roles import Permission
 from tenants.scoping import acting_in, scope
 from tenants.services.federation.domains import domain_of, verified_domains
+from tenants.services.former_addresses import former_addresses
 from tenants.services.former_members import end_provider_sessions
 from tenants.services.limits import validate_limits
 from tenants.services.organizations import grantable_role, lock_organization
@@ -208,7 +209,8 @@ def _set_required(provider: IdentityProvider, is_required: bool) -> None:
 def _unlink_members(organization_id: UUID) -> None:
     end_provider_sessions(organization_id)
     linked = Membership.objects.for_organization(organization_id).exclude(subject_digest="")
-    linked.update(subject_digest="")
+    linked.update(subject_digest="", provider_address="")
+    former_addresses(organization_id).update(subject_digest="")
 
 
 def _group_ids(organization_id: UUID) -> set[str]:

@@ -10,6 +10,7 @@ from django.db.models import QuerySet
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
+from tenants.db_time import database_now
 from tenants.models import MemberGroup, Membership
 from tenants.roles import Permission
 from tenants.services import groups
@@ -57,7 +58,8 @@ def save_group(
     elif name != group.name:
         group = groups.rename_group(actor=actor, group_id=group.pk, name=name)
     group.external_id = external_id
-    group.save(update_fields=["external_id"])
+    group.modified_at = database_now()
+    group.save(update_fields=["external_id", "modified_at"])
     changed = user_ids ^ users_in(actor, [group.pk])[group.pk]
     # An unknown id is skipped: that of a deleted user must not block the removal of another from the group.
     rows = users_of(actor).filter(pk__in=changed)
@@ -78,4 +80,5 @@ def save_group(
         row.save(update_fields=["group_ids"])
         pair = (None, group.name) if is_added else (group.name, None)
         audit.record(actor, action="scim_user.changed", target=row, changes={"group": pair})
+    group.refresh_from_db(fields=["modified_at"])
     return group

@@ -1,4 +1,4 @@
-"""Turns a directory's users into memberships. The caller has locked the organization. No existing account changes."""
+"""Turns a directory's users into memberships. The caller has locked the organization."""
 
 from __future__ import annotations
 
@@ -15,15 +15,25 @@ from django.db.models import Exists, OuterRef, Q, QuerySet
 from common.errors import Conflict, InvalidRequest, NotPermitted
 from tenants import audit
 from tenants.actor import Actor
+from tenants.db_time import database_now
 from tenants.errors import InvalidMember, NameTaken
 from tenants.limits import Limits, StoredLimits, summarize
-from tenants.models import AuditEvent, Invitation, MemberGroup, Membership, ScimUser, User
+from tenants.models import AddressLoss, AuditEvent, Invitation, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_line
+from tenants.recovery import confirmed_addresses
 from tenants.roles import Permission, Role, permissions_of
 from tenants.services.accounts import find_owner
+from tenants.services.address_reuse import (
+    create_stand_in,
+    free_address,
+    stand_in_address,
+)
+from tenants.services.federation.addresses import follow_rename, is_rename_pending
 from tenants.services.federation.domains import domain_of, is_verified_address, verified_domains
+from tenants.services.former_addresses import LEAVING, addresses_of, former_addresses, record_arrival
 from tenants.services.former_members import bar_address, find_former_member
-from tenants.services.groups import add_to_group
+from tenants.services.grants import end_lapsed_grants
+from tenants.services.groups import add_to_group, mark_modified
 from tenants.services.invitations import (
     MemberLimit,
     clean_address,
@@ -76,18 +86,17 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     if not row.is_active:
         _leave(actor, row, old_address)
         return row
-    member = _members(actor).filter(user=row.user_id)
-    unused = member.filter(user__last_login=None, subject_digest="").exclude(role=Role.OWNER)
-    if row.address != old_address and (misaddressed := unused.first()):
-        # Nobody has used this account, and its address may have been a mistake.
-        remove_member(actor=actor, membership_id=misaddressed.pk)
+    member = _members(actor).filter(user=row.user_id).first()
+    if member and (row.address != old_address or is_rename_pending(member)):
+        obstacle = follow_rename(actor, member, former=old_address, address=row.address)
+        if obstacle and row.address != old_address:
+            raise NameTaken(obstacle)
         row.refresh_from_db()
-        _join(directory, row)
     # A mere change of attributes does not bring back somebody whom an admin has removed.
-    elif row.address and not (was_active and old_address) and not member.exists():
+    elif row.address and not (was_active and old_address) and not member:
         _join(directory, row)
-    if old_address and row.address != old_address:
-        # A first sign-in with the new address would create a second member, without this one's role and limits.
+    if old_address and row.address != old_address and (not member or member.role == Role.OWNER):
+        # A first sign-in with the new address would create a member without this person's role and limits.
         bar_address(actor.organization, row.address)
     _copy_name(actor, row)
     return row
@@ -97,7 +106,17 @@ def delete_user(*, actor: Actor, row: ScimUser) -> None:
     """End the membership, and forget the user. Raises `LastOwner`."""
     _leave(actor, row, row.address)
     audit.record(actor, action="scim_user.deleted", target=row, changes={"email": (row.address or None, None)})
+    row.refresh_from_db()
+    mark_modified(row.group_ids)
+    _forget(row)
     row.delete()
+
+
+def _forget(row: ScimUser) -> None:
+    """Let the address go to a new person. Only the same `externalId` shows that this one is back."""
+    if row.user_id:
+        left = former_addresses(row.organization_id).filter(account_id=row.user_id, reason=AddressLoss.LEFT)
+        left.update(reason=AddressLoss.DELETED, external_id=row.attributes.get("externalId", ""))
 
 
 def _members(actor: Actor) -> QuerySet[Membership]:
@@ -120,6 +139,8 @@ def _store(row: ScimUser, attributes: dict[str, Any]) -> None:
         raise NameTaken(f"Another user has the userName {row.user_name}.")
     if address and row.is_active and others.filter(address=address, is_active=True).exists():
         raise NameTaken(f"Another user has the address {address}.")
+    if attributes != row.attributes:
+        row.modified_at = database_now()
     row.address, row.attributes = address or row.address, attributes
     row.save()
 
@@ -154,6 +175,9 @@ def _leave(actor: Actor, row: ScimUser, old_address: str) -> None:
     # An address may have passed to another of the directory's users.
     others = users_of(actor).filter(is_active=True, user__isnull=False).exclude(pk=row.pk).values("user")
     is_theirs = Q(user=row.user_id) | Q(user__in=accounts) & ~Q(role=Role.OWNER)
+    # An account may still have an address that its member has lost to this user.
+    renamed = former_addresses(actor.organization).filter(address__in=addresses, reason=AddressLoss.RENAMED)
+    is_theirs &= Q(user=row.user_id) | ~Q(pk__in=renamed.values("membership_id"))
     for member in _members(actor).filter(is_theirs).exclude(user__in=others):
         remove_member(actor=actor, membership_id=member.pk)
     invitations = Invitation.objects.for_organization(actor.organization).filter(accepted_at=None, revoked_at=None)
@@ -168,18 +192,24 @@ def _join(directory: Directory, row: ScimUser) -> None:
     actor = directory.actor
     if not is_verified_address(actor.organization, row.address):
         raise _outside_domains(row.address)
+    end_lapsed_grants(actor.organization)
     user = _account_for(directory, row)
     earlier = users_of(actor).filter(user=user).exclude(pk=row.pk)
     if earlier.filter(is_active=True).exists():
         raise NameTaken(f"The account of {row.address} belongs to another user. Deactivate that one first.")
     earlier.update(user=None)
-    access = row.former_access or _first_access(directory, user)
+    access = row.former_access or _first_access(directory, user, row.address)
     member = _members(actor).filter(user=user).first()
     if is_new := member is None:
         require_seat(row.organization, directory.member_limit, pending=pending_invitations(actor.organization).count())
     member = member or Membership.objects.create(
-        organization_id=actor.organization, user=user, role=access["role"], limits=access["limits"]
+        organization_id=actor.organization,
+        user=user,
+        role=access["role"],
+        limits=access["limits"],
+        awaited_address="" if row.address in confirmed_addresses(user) else row.address,
     )
+    _record_return(row, member)
     groups = MemberGroup.objects.for_organization(actor.organization).filter(pk__in=row.group_ids)
     for group in groups:
         add_to_group(actor=actor, group_id=group.pk, membership_id=member.pk)
@@ -194,18 +224,18 @@ def _join(directory: Directory, row: ScimUser) -> None:
     row.save()
 
 
-def _first_access(directory: Directory, user: User) -> dict[str, Any]:
+def _first_access(directory: Directory, user: User, address: str) -> dict[str, Any]:
     """Return what a new user gets: what their invitation offers, and otherwise no more than they once had."""
     organization_id, role = directory.actor.organization, directory.role
-    if invitation := pending_invitations(organization_id).filter(email__iexact=user.email).first():
+    if invitation := pending_invitations(organization_id).filter(email__iexact=address).first():
         revoke_invitation(actor=directory.actor, invitation_id=invitation.pk)
         return {"role": invitation.role, "limits": invitation.limits, "group_limits": None}
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
     former, limits = role, starting_limits(organization_id, user.pk, directory.limits)
     # A directory creates a user again who has closed their account, and the audit trail no longer names them.
-    if known := find_former_member(organization_id, user.email):
+    if known := find_former_member(organization_id, address):
         former, limits = Role(known.role), Limits().to_json() if known.was_limited else limits
-    elif removal := removals.filter(changes__email__0=user.email).order_by("at").last():
+    elif removal := removals.filter(changes__email__0=address).order_by("at").last():
         former = Role(removal.changes["role"][0])
     role = role if permissions_of(role) <= permissions_of(former) else former
     return {"role": role.value, "limits": limits, "group_limits": None}
@@ -214,7 +244,12 @@ def _first_access(directory: Directory, user: User) -> dict[str, Any]:
 def _account_for(directory: Directory, row: ScimUser) -> User:
     """Return the account that has confirmed the address, or a new one without a password."""
     address = row.address
-    if user := find_owner(address=address):
+    if row.user_id and (own := User.objects.filter(email=stand_in_address(address, row.user_id)).first()):
+        return own
+    if waiting := _members(directory.actor).filter(awaited_address=address).first():
+        return waiting.user
+    is_free = _free_address_for(directory.actor, row)
+    if is_free and (user := find_owner(address=address)):
         is_known = user.pk == row.user_id or _members(directory.actor).filter(user=user).exists()
         if not is_known and user.email.lower() != address:
             raise Conflict(
@@ -225,6 +260,8 @@ def _account_for(directory: Directory, row: ScimUser) -> User:
         return user
     if refusal := directory.sign_up_refusal(address):
         raise NotPermitted(f"{address} has no account. {refusal}")
+    if not is_free:
+        return create_stand_in(address)
     defaults = {"email": address, "password": make_password(None)}
     user, is_new = User.objects.get_or_create(email__iexact=address, defaults=defaults)
     if not is_new:
@@ -232,3 +269,27 @@ def _account_for(directory: Directory, row: ScimUser) -> User:
         raise Conflict(f"An account has not confirmed {address}. Its user must sign in once. Then try again.")
     EmailAddress.objects.create(user=user, email=address, verified=True, primary=True)
     return user
+
+
+def _free_address_for(actor: Actor, row: ScimUser) -> bool:
+    """Call `free_address`, unless the address's last holder is this same person."""
+    holder = find_owner(address=row.address)
+    if holder is None or holder.pk == row.user_id:
+        return True
+    for other in users_of(actor).filter(user=holder):
+        if not other.is_member:
+            _forget(other)
+        elif is_rename_pending(member := _members(actor).get(user=holder)):
+            follow_rename(actor, member, former=row.address, address=other.address)
+    known = former_addresses(actor.organization).filter(account_id=holder.pk).exclude(external_id="")
+    is_same_person = known.filter(external_id=row.attributes.get("externalId", "")).exists()
+    return free_address(actor, actor.organization, row.address, after=() if is_same_person else [AddressLoss.DELETED])
+
+
+def _record_return(row: ScimUser, member: Membership) -> None:
+    """Call `record_arrival` for a user whom the directory may have renamed while they were inactive."""
+    rows = former_addresses(row.organization_id)
+    left = rows.filter(account_id__in=[row.user_id], reason__in=LEAVING).exclude(address__in=addresses_of(member))
+    lost = [it.pk for it in left if is_verified_address(row.organization_id, it.address)]
+    record_arrival(member, former_account_id=row.user_id)
+    rows.filter(pk__in=lost).update(reason=AddressLoss.RENAMED)

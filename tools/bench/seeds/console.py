@@ -15,7 +15,7 @@ import sys
 from collections.abc import Mapping
 from datetime import time
 from pathlib import Path
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import django
 import psycopg
@@ -42,7 +42,7 @@ from provisioning.services.starting_prices import publish_starting_prices  # noq
 from tenants import services, tokens  # noqa: E402
 from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.db_time import database_now  # noqa: E402
-from tenants.models import IdentityProvider, Membership, User  # noqa: E402
+from tenants.models import Departure, IdentityProvider, Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
 from tenants.services import device_codes, trust_rules  # noqa: E402
 from tenants.services.federation.domains import add_domain  # noqa: E402
@@ -114,12 +114,16 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
     IdentityProvider.objects.create(
         organization_id=organization, name="Corp", protocol="oidc", issuer="https://id.test"
     )
+    departure = Departure.objects.create(
+        pk=uuid4(), organization_id=organization, email="leaver@corp.example", item_ids=[for_api.pk]
+    )
     values: dict[str, object] = {
         "cluster_id": backup.cluster_id,
         "invoice_id": _add_billing(actor),
         "domain_id": add_domain(actor=actor, name="corp.example").pk,
         "scim_token_id": create_token(actor=actor, name="Directory")[0].pk,
         "group_id": create_group(actor=actor, name="Sales").pk,
+        "departure_id": departure.pk,
         "hook_id": webhook.pk,
         "login_id": device_codes.confirm(actor=actor, request=device).pk,
         "rule_id": rules[0].pk,

@@ -1,0 +1,78 @@
+"""The pages about what former members have left."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+from uuid import UUID
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect, render
+from django.views.decorators.http import require_GET, require_http_methods
+
+from console.views.common import call_service, no_store, organization_page, status_of
+from provisioning.workflows.departures import MAX_COUNTED, list_leftovers, settle_departure
+from tenants import selectors
+from tenants.actor import Actor
+from tenants.paging import Page, slice_newest_first
+from tenants.services.departures import departures_of, get_departure
+
+_KINDS = {
+    "api_credential": "API credential",
+    "cluster_credential": "Cluster credential",
+    "webhook": "Webhook",
+    "scim_token": "SCIM token",
+    "tasks": "Tasks in a cluster",
+}
+
+
+class SettlementForm(forms.Form):
+    """What becomes of a former member's leftovers."""
+
+    keeps_credentials = forms.BooleanField(
+        label="Hand over the credentials too",
+        required=False,
+        help_text="Their secrets stay valid, so rotate them. Otherwise, credentials are revoked and webhooks deleted.",
+    )
+
+    def __init__(self, data: Any, members: list[tuple[UUID, str]]) -> None:
+        super().__init__(data)
+        choices = [("", "Nobody: release the tasks"), *members]
+        successor = forms.TypedChoiceField(
+            label="Successor", choices=choices, coerce=UUID, empty_value=None, required=False
+        )
+        self.fields = {"successor_id": successor, **self.fields}
+
+
+@require_GET
+@organization_page
+def departure_list(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """List the former members whom no admin has settled."""
+    page = slice_newest_first(departures_of(actor), Page(cursor=request.GET.get("cursor", "")))
+    return render(request, "console/departures/list.html", {"departures": page})
+
+
+@require_http_methods(["GET", "POST"])
+@no_store
+@organization_page
+def departure_page(request: HttpRequest, actor: Actor, departure_id: UUID) -> HttpResponse:
+    """Show what a former member has left. On POST, hand it over or revoke it."""
+    departure = get_departure(actor, departure_id)
+    form = SettlementForm(request.POST or None, selectors.member_addresses(actor))
+    left = None
+    if form.is_valid():
+        settle = partial(settle_departure, actor=actor, departure_id=departure_id, **form.cleaned_data)
+        left = call_service(form, settle)
+    if left == []:
+        messages.success(request, "Everything is handed over or revoked.")
+        return redirect("console:departures")
+    context = {
+        "departure": departure,
+        "leftovers": [(_KINDS[it.kind], it) for it in left or list_leftovers(actor, departure)],
+        "is_unfinished": bool(left),
+        "max_counted": MAX_COUNTED,
+        "form": form,
+    }
+    return render(request, "console/departures/departure.html", context, status=status_of(form))

@@ -1,0 +1,150 @@
+"""Shows what a former member has left in the organization and its clusters, and settles it in one step."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import datetime
+from itertools import islice
+from uuid import UUID
+
+from django.db import transaction
+
+from common.errors import ControlPlaneError, InvalidRequest
+from provisioning import selectors
+from provisioning.errors import NoView
+from provisioning.models import Cluster
+from provisioning.workflows.calls import make_task_mover
+from provisioning.workflows.task_moves import TaskMover
+from provisioning.workflows.task_people import check_assignee, placeholder_of
+from tenants import audit
+from tenants.actor import Actor
+from tenants.models import Credential, Departure, Membership, ScimToken, Webhook
+from tenants.roles import Permission
+from tenants.services.credentials import revoke_credential
+from tenants.services.departures import Item, get_departure, list_items
+from tenants.services.federation.scim_tokens import revoke_token
+from tenants.services.former_addresses import former_addresses
+from tenants.services.webhooks.subscriptions import delete_webhook
+
+MAX_COUNTED = 500
+_SECONDS = 15
+_UNFINISHED = "Some tasks are not moved yet. Send the request again."
+# Each kind of item, with the permissions to see it and to decide on it.
+_RIGHTS = {
+    "api_credential": (Permission.CREDENTIALS_READ, Permission.API_CREDENTIALS_WRITE),
+    "cluster_credential": (Permission.CREDENTIALS_READ, Permission.CREDENTIALS_WRITE),
+    "webhook": (Permission.WEBHOOKS_READ, Permission.WEBHOOKS_WRITE),
+    "scim_token": (Permission.MEMBERS_WRITE, Permission.SIGN_IN_WRITE),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Leftover:
+    """A credential, a webhook or a SCIM token, or with the kind "tasks" a cluster's open tasks."""
+
+    kind: str
+    id: UUID
+    name: str
+    last_used_at: datetime | None = None
+    task_count: int | None = None
+    problem: str = ""
+
+
+def list_leftovers(actor: Actor, departure: Departure) -> list[Leftover]:
+    """Return what the actor may see of a former member's leftovers. Calls the clusters."""
+    found = [_describe(actor, item) for item in list_items(actor.organization, departure.item_ids)]
+    return found + sorted(_visit_clusters(actor, departure, None), key=lambda it: (it.name, it.id))
+
+
+def settle_departure(
+    *, actor: Actor, departure_id: UUID, successor_id: UUID | None = None, keeps_credentials: bool = False
+) -> list[Leftover]:
+    """Hand the tasks to a successor or release them, and revoke the credentials or hand those over too.
+
+    Return what is left, each with its problem. A cluster that does not answer must not keep a credential alive.
+    Raises `InvalidRequest`, `NotFound`, `NotPermitted`.
+    """
+    departure = get_departure(actor, departure_id)
+    successor = Membership.objects.for_organization(actor.organization).filter(pk__in=[successor_id]).first()
+    if successor is None and (successor_id or keeps_credentials):
+        raise InvalidRequest("Choose a member of the organization as the successor.", field="successor_id")
+    address = successor.user.email if successor else ""
+    # The clusters come first, so that no credential stays locked while one of them is slow.
+    left = list(_visit_clusters(actor, departure, address))
+    for item in list_items(actor.organization, departure.item_ids):
+        try:
+            _settle_item(actor.for_revoking(), item, successor if keeps_credentials else None)
+        except ControlPlaneError as error:
+            left.append(_describe(actor, item, error.message))
+    changes = {"email": (departure.email, None), "successor": (None, address or None), "complete": (None, not left)}
+    audit.record(actor, action="departure.settled", target=departure, changes=changes)
+    stored = Departure.objects.filter(pk=departure.pk)
+    if left:
+        stored.update(item_ids=[it.id for it in left if it.kind != "tasks"])
+    else:
+        stored.delete()
+    return left
+
+
+@transaction.atomic
+def _settle_item(actor: Actor, item: Item, successor: Membership | None) -> None:
+    actor.require(_RIGHTS[_kind_of(item)][1])
+    if successor:
+        changes = {"email": (None, successor.user.email), "account": (None, successor.user_id)}
+        audit.record(actor, action="departure.item_handed_over", target=item, changes=changes)
+    elif isinstance(item, Webhook):
+        delete_webhook(actor=actor, webhook_id=item.pk)
+    elif isinstance(item, ScimToken):
+        revoke_token(actor=actor, token_id=item.pk)
+    # It may have ended with the credential that created it.
+    elif Credential.objects.filter(pk=item.pk, revoked_at=None).exists():
+        revoke_credential(actor=actor, credential_id=item.pk)
+
+
+def _visit_clusters(actor: Actor, departure: Departure, successor: str | None) -> Iterator[Leftover]:
+    """Yield the clusters in which tasks remain or may remain. Without a `successor`, only count the tasks."""
+    deadline = time.monotonic() + _SECONDS
+    # A random order lets a repeated request get past a cluster that uses up the time.
+    for row in Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("?"):
+        count, problem = None, "There was no time left to ask this cluster. Try again."
+        try:
+            actor.require(Permission.TASKS_MANAGE)
+            if time.monotonic() < deadline:
+                mover = make_task_mover(actor, selectors.cluster(actor, row.pk, for_tasks=True), deadline)
+                count, problem = _visit(actor, mover, departure, successor)
+        except NoView:
+            continue
+        except ControlPlaneError as error:
+            problem = error.message
+        if count or problem:
+            name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
+            yield Leftover("tasks", row.pk, name, task_count=count, problem=problem)
+
+
+def _visit(actor: Actor, mover: TaskMover, departure: Departure, successor: str | None) -> tuple[int | None, str]:
+    known = former_addresses(actor.organization)
+    own = known.filter(membership_id=departure.pk)
+    if mover.clear(list(known.filter(address__in=own.values("address")))):
+        return None, _UNFINISHED
+    assignees = [placeholder_of(row) if row.reused_at else row.address for row in own]
+    count = len(list(islice(mover.list_tasks(assignees), MAX_COUNTED)))
+    if successor is None or not count:
+        return count, ""
+    if successor:
+        check_assignee(actor, mover.cluster.pk, successor, mover.clear)
+    return None, "" if mover.move(assignees, successor) else _UNFINISHED
+
+
+def _kind_of(item: Item) -> str:
+    if isinstance(item, Credential):
+        return "cluster_credential" if item.audience_id else "api_credential"
+    return "webhook" if isinstance(item, Webhook) else "scim_token"
+
+
+def _describe(actor: Actor, item: Item, problem: str = "") -> Leftover:
+    kind = _kind_of(item)
+    if _RIGHTS[kind][0] not in actor.for_revoking().permissions:
+        return Leftover(kind, item.pk, "", problem=problem)
+    return Leftover(kind, item.pk, item.name, getattr(item, "last_used_at", None), problem=problem)

@@ -1,0 +1,69 @@
+"""Records what a member leaves behind, and tells the admins."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from uuid import UUID
+
+from django.db.models import Q, QuerySet
+
+from common.errors import NotFound
+from tenants.actor import Actor
+from tenants.models import AddressLoss, AuditEvent, Credential, Departure, MailKind, Membership, ScimToken, Webhook
+from tenants.models.organizations import IS_UNLIMITED
+from tenants.roles import Permission, Role
+from tenants.services.former_addresses import addresses_of, former_addresses, record_loss
+from tenants.services.mails import queue_mail
+
+Item = Credential | Webhook | ScimToken
+# Whoever has done one of these knows a secret, or has chosen who gets access or data.
+REVEALING = (
+    *("credential.created", "credential.secret_added", "credential.trust_rule_added", "credential.trust_rule_changed"),
+    *("webhook.created", "webhook.changed", "webhook.secret_rotated", "scim_token.created"),
+)
+HANDED_OVER = "departure.item_handed_over"
+
+
+def departures_of(actor: Actor) -> QuerySet[Departure]:
+    """Return the departures that no admin has settled. Raises `NotPermitted`."""
+    actor.for_revoking().require(Permission.MEMBERS_WRITE)
+    return Departure.objects.for_organization(actor.organization)
+
+
+def get_departure(actor: Actor, departure_id: UUID) -> Departure:
+    """Return one of them. Raises `NotFound`, `NotPermitted`."""
+    if (row := departures_of(actor).filter(pk=departure_id).first()) is None:
+        raise NotFound("There is no such former member. An admin may have settled the departure.")
+    return row
+
+
+def list_items(organization_id: UUID, ids: Collection[UUID | str]) -> list[Item]:
+    """Return those of these credentials, webhooks and SCIM tokens that still exist."""
+    own = Q(organization=organization_id, pk__in=ids)
+    return [
+        *Credential.objects.filter(own, revoked_at=None, audience__closed_at=None).order_by("name"),
+        *Webhook.objects.filter(own, is_retired=False).order_by("name"),
+        *ScimToken.objects.filter(own).order_by("name"),
+    ]
+
+
+def record_departure(member: Membership) -> None:
+    """Record a membership that is about to be deleted."""
+    organization_id = member.organization_id
+    for address in addresses_of(member):
+        record_loss(member, address, AddressLoss.LEFT)
+    earlier = former_addresses(organization_id).filter(membership_id=member.pk).values_list("account_id", flat=True)
+    accounts = [str(it) for it in {member.user_id, *earlier}]
+    events = AuditEvent.objects.for_organization(organization_id).filter(
+        Q(action__in=REVEALING, actor_id__in=accounts) | Q(action=HANDED_OVER, changes__account__1__in=accounts)
+    )
+    items = list_items(organization_id, set(events.values_list("target_id", flat=True)))
+    Departure.objects.create(
+        pk=member.pk, organization_id=organization_id, email=member.user.email, item_ids=[it.pk for it in items]
+    )
+    if items:
+        admins = Membership.objects.for_organization(organization_id).filter(
+            IS_UNLIMITED, role__in=(Role.OWNER, Role.ADMIN), user__is_active=True
+        )
+        for admin in admins.exclude(pk=member.pk).select_related("user"):
+            queue_mail(kind=MailKind.DEPARTURE, address=admin.user.email, user=admin.user, subject_id=str(member.pk))

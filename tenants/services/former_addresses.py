@@ -1,0 +1,61 @@
+"""Records which addresses members have had, and when one of them passes to another member."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.db.models import QuerySet
+from django.db.models.functions import Now
+
+from tenants.models import AddressLoss, Departure, FormerAddress, Membership
+from tenants.recovery import confirmed_addresses
+
+LEAVING = (AddressLoss.LEFT, AddressLoss.DELETED)
+
+
+def former_addresses(organization_id: UUID) -> QuerySet[FormerAddress]:
+    """Return the organization's records, the oldest first."""
+    return FormerAddress.objects.for_organization(organization_id).order_by("created_at")
+
+
+def addresses_of(member: Membership) -> set[str]:
+    """Return the addresses that name a member now."""
+    return {*confirmed_addresses(member.user), member.awaited_address} - {""}
+
+
+def record_loss(member: Membership, address: str, reason: AddressLoss) -> bool:
+    """Record that an address no longer names the member. Return whether that is news."""
+    latest = former_addresses(member.organization_id).filter(address=address).last()
+    if latest and latest.membership_id == member.pk:
+        return False
+    FormerAddress.objects.create(
+        organization_id=member.organization_id,
+        membership_id=member.pk,
+        account_id=member.user_id,
+        address=address,
+        reason=reason,
+        subject_digest=member.subject_digest,
+    )
+    return True
+
+
+def record_recovery(member: Membership, address: str) -> None:
+    """Record that a rename gives the member an address back, if they had it before."""
+    own = former_addresses(member.organization_id).filter(membership_id=member.pk, address=address)
+    own.filter(reused_at=None).delete()
+    own.update(reason=AddressLoss.MOVED)
+
+
+def record_arrival(member: Membership, *, former_account_id: UUID | None = None) -> None:
+    """Give a returning person back what they have left, and note the addresses that a member has from others."""
+    rows = former_addresses(member.organization_id)
+    addresses = addresses_of(member)
+    own = rows.filter(reason__in=LEAVING, account_id__in={member.user_id, former_account_id})
+    if earlier := set(own.values_list("membership_id", flat=True)):
+        own.filter(address__in=addresses, reused_at=None).delete()
+        own.update(reason=AddressLoss.MOVED)
+        rows.filter(membership_id__in=earlier).update(membership_id=member.pk)
+        Departure.objects.filter(pk__in=earlier).delete()
+    lost = rows.filter(membership_id=member.pk, reason=AddressLoss.RENAMED).values("address")
+    taken_over = rows.filter(address__in=addresses, reused_at=None).exclude(membership_id=member.pk)
+    taken_over.exclude(address__in=lost).update(reused_at=Now())

@@ -1,0 +1,137 @@
+"""Tasks follow a person and not an address, and admins settle what a leaver has left. The engine is real."""
+
+import pytest
+
+from provisioning.models import Cluster
+from tenants.models import Credential, Departure, IdempotencyRecord, Webhook
+from tenants.services import change_role
+from tests.automation import make_webhook
+from tests.console.pages import text_of
+from tests.factories import Person, make_credential, unique
+from tests.provisioning.rows import make_healthy
+from tests.tenants.directory import Directory, member
+from tests.tenants.mailbox import deliver_all
+from tests.views import view_engine
+from tools.scratch import free_port
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.product, pytest.mark.engine]
+
+
+@pytest.fixture
+def tasks(orders, view_engine):
+    view_engine.serve(row := make_healthy(orders.row))
+    return f"/api/v1/clusters/{row.pk}/view/tasks"
+
+
+@pytest.fixture
+def directory(alice):
+    return Directory(alice)
+
+
+@pytest.fixture
+def old():
+    return f"{unique('old')}@corp.example"
+
+
+@pytest.fixture
+def tasks_of(api, tasks):
+    def read(address, wanted="mine"):
+        return {it["key"] for it in api(person(address)).get(tasks, {"list": wanted}).json()["items"]}
+
+    return read
+
+
+@pytest.fixture
+def leaver(alice, directory, old, tasks, view_engine):
+    """Return the path of an admin's departure, and the key of their task."""
+    entry = directory.add(old)
+    key = member(old).pk
+    change_role(actor=alice.actor, membership_id=key, role="admin")
+    make_credential(person(old), name="Deployments")
+    make_webhook(person(old))
+    task = view_engine.add_task(assignee=old)
+    directory.send("DELETE", entry)
+    return f"/departures/{key}", task
+
+
+def person(address):
+    row = member(address)
+    return Person(user=row.user, organization=row.organization, membership=row)
+
+
+@pytest.mark.parametrize("is_native", [True, False])
+def test_tasks_follow_a_rename_and_never_reach_the_next_holder(directory, old, tasks_of, view_engine, is_native):
+    new = f"new-{old}"
+    directory.rename(directory.add(old), new)
+    own = {view_engine.add_task(assignee=it, is_native=is_native) for it in (old.upper(), new)}
+    assert tasks_of(new) == own
+    directory.add(old)
+    later = view_engine.add_task(assignee=old)
+    assert tasks_of(old) == {later}
+    assert tasks_of(new) == own
+
+
+def test_two_members_swap_addresses_and_keep_their_tasks(directory, old, tasks_of, view_engine):
+    other = f"other-{old}"
+    first, second = directory.add(old), directory.add(other)
+    of_first, of_second = view_engine.add_task(assignee=old), view_engine.add_task(assignee=other)
+    for entry, address in ((first, f"spare-{old}"), (second, old), (first, other)):
+        directory.rename(entry, address)
+    assert tasks_of(other) == {of_first}
+    assert tasks_of(old) == {of_second}
+
+
+def test_the_next_holder_sees_no_done_task(alice, api, directory, old, tasks, tasks_of, view_engine):
+    entry, key = directory.add(old), view_engine.add_task(assignee=old)
+    api(person(old)).post(f"{tasks}/{key}/completion", {}, format="json")
+    directory.send("DELETE", entry)
+    directory.add(old)
+    change_role(actor=alice.actor, membership_id=member(old).pk, role="task_worker")
+    assert tasks_of(old, "done") == set()
+    assert api(person(old)).get(f"{tasks}/{key}").status_code == 404
+
+
+def test_admins_are_told_what_a_leaver_has_left(alice, api, browser, old, leaver):
+    path, _ = leaver
+    left = api(alice).get(f"/api/v1{path}").json()["leftovers"]
+    assert {it["kind"]: it["task_count"] for it in left} == {"api_credential": None, "webhook": None, "tasks": 1}
+    assert "Deployments" in text_of(browser(alice), path)
+    assert old in text_of(browser(alice), "/departures")
+    assert [it.to for it in deliver_all() if path in it.body] == [[alice.user.email]]
+
+
+def test_one_step_hands_tasks_over_and_revokes_the_rest(alice, browser, directory, old, leaver, tasks_of):
+    path, task = leaver
+    directory.add(old)
+    assert tasks_of(old) == set()
+    browser(alice).post(path, {"successor_id": member(old).pk})
+    assert tasks_of(old) == {task}
+    assert Credential.objects.get(name="Deployments").revoked_at
+    assert not Webhook.objects.exists()
+    assert not Departure.objects.exists()
+
+
+def test_without_a_successor_the_tasks_are_released(alice, api, leaver, tasks):
+    path, task = leaver
+    api(alice).post(f"/api/v1{path}/settlement", {"keeps_credentials": False}, format="json")
+    assert api(alice).get(f"{tasks}/{task}").json()["assignee"] is None
+
+
+def test_credentials_that_were_handed_over_are_the_successors_to_leave(alice, api, directory, old, leaver):
+    entry = directory.add(f"next-{old}")
+    body = {"successor_id": member(f"next-{old}").pk, "keeps_credentials": True}
+    api(alice).post(f"/api/v1{leaver[0]}/settlement", body, format="json")
+    directory.activate(entry, False)
+    assert Credential.objects.get(name="Deployments").pk in Departure.objects.get().item_ids
+
+
+def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):
+    Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
+    options = {"format": "json", "headers": {"Idempotency-Key": "first"}}
+    response = api(alice).post(f"/api/v1{leaver[0]}/settlement", {"keeps_credentials": False}, **options)
+    assert "This cluster is not settled" in str(IdempotencyRecord.objects.get().body)
+    assert [it["kind"] for it in response.json()["leftovers"]] == ["tasks"]
+    assert Credential.objects.get(name="Deployments").revoked_at
+    assert Departure.objects.exists()
