@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 _READ_RECORDS: Final = 500
 # More than all nodes together can wait for.
 _REMEMBERED_COUNTS: Final = 2000
-_ADD_UNCOUNTED: Final = "INSERT INTO uncounted_events VALUES (?1, ?2) ON CONFLICT DO UPDATE SET count = count + ?2"
+_ADD_UNCOUNTED: Final = """
+INSERT INTO uncounted_events VALUES (?1, ?2) ON CONFLICT (reader) DO UPDATE SET count = count + ?2"""
 
 
 class EventFollower:

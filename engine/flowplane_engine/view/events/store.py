@@ -27,7 +27,7 @@ _ADD: Final = (
 )
 _COUNT_TYPES: Final = """
 INSERT INTO event_types SELECT source, type, count(*), max(received_at) FROM events NOT INDEXED WHERE number > ?
-GROUP BY 1, 2 ON CONFLICT DO UPDATE SET count = count + excluded.count, last_at = excluded.last_at"""
+GROUP BY 1, 2 ON CONFLICT (source, type) DO UPDATE SET count = count + excluded.count, last_at = excluded.last_at"""
 
 
 class EventStore:

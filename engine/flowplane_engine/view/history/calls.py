@@ -5,6 +5,7 @@ A filter goes up from all open incidents, and a single result goes down from its
 
 from __future__ import annotations
 
+import sqlite3
 from typing import Final
 
 # The instances of a query, and all that they have called at any depth.
@@ -30,7 +31,9 @@ INCIDENT_MARKS: Final = f"""(WITH RECURSIVE above (incident, element, instance, 
     UNION ALL SELECT up.incident, c.key, c.instance, c.step FROM above up {_JOIN_CALLER}
 ) SELECT *, 0 AS is_own FROM above
 UNION ALL SELECT key, owner, instance, step, 1 FROM incidents WHERE ended_at IS NULL)"""
-_HELD_AND_ABOVE: Final = f"""WITH RECURSIVE held (instance) AS NOT MATERIALIZED ({{}}), above (instance) AS (
+# Earlier versions lack this hint, and always behave so.
+_INLINED: Final = "NOT MATERIALIZED" if sqlite3.sqlite_version_info >= (3, 35) else ""
+_HELD_AND_ABOVE: Final = f"""WITH RECURSIVE held (instance) AS {_INLINED} ({{}}), above (instance) AS (
     SELECT c.instance FROM {_IF_CALLS} held up {_JOIN_CALLER}
     UNION SELECT c.instance FROM above up {_JOIN_CALLER})"""
 

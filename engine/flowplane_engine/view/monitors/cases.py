@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.view.monitors.counts import Touched, recounting
@@ -19,7 +19,7 @@ MAX_STEPS: Final = 500
 _DELETED_AT_ONCE: Final = 4000
 
 _FIND: Final = "SELECT number, step_count FROM monitor_cases WHERE monitor = ? AND key = ?"
-_CREATE: Final = "INSERT INTO monitor_cases (monitor, key) VALUES (?, ?) RETURNING number, step_count"
+_CREATE: Final = "INSERT INTO monitor_cases (monitor, key) VALUES (?, ?)"
 _TRUNCATE: Final = """
 UPDATE monitor_cases SET is_truncated = 1, changed_at = max(coalesce(changed_at, 0), ?) WHERE number = ?"""
 _OLDEST: Final = f"""
@@ -115,7 +115,7 @@ class Cases:
         execute = self.database.execute
         values = (self.monitor, key)
         case: tuple[int, int] | None = execute(_FIND, values).fetchone()
-        return case or execute(_CREATE, values).fetchall()[0]
+        return case or (cast("int", execute(_CREATE, values).lastrowid), 0)
 
 
 def _touch(touched: dict[int, Touched], number: int, time: int, known_at: int) -> None:

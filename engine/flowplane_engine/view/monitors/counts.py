@@ -32,14 +32,16 @@ INSERT INTO touched_edges SELECT ?, source, activity, time, wait_ms, wait_bucket
 _ADD_EDGES: Final = """
 INSERT INTO monitor_edges SELECT ?, source, target, bucket, sum(sign), sum(sign * wait_ms) FROM touched_edges
 GROUP BY source, target, bucket
-ON CONFLICT DO UPDATE SET count = count + excluded.count, total_ms = total_ms + excluded.total_ms"""
+ON CONFLICT (monitor, source, target, bucket)
+DO UPDATE SET count = count + excluded.count, total_ms = total_ms + excluded.total_ms"""
 # People cancel what is stuck, so those waits are not usual.
 _ADD_PACE: Final = f"""
 INSERT INTO monitor_pace SELECT source, time / {HOUR}, bucket, sum(sign), sum(sign * wait_ms),
     sum(sign * (time % {HOUR})) FROM touched_edges
 WHERE source AND target NOT IN (SELECT number FROM monitor_activities WHERE monitor = ? AND kind = '{CANCELLATION}')
 GROUP BY 1, 2, 3
-ON CONFLICT DO UPDATE SET count = count + excluded.count, total_ms = total_ms + excluded.total_ms,
+ON CONFLICT (source, hour, bucket)
+DO UPDATE SET count = count + excluded.count, total_ms = total_ms + excluded.total_ms,
     total_offset_ms = total_offset_ms + excluded.total_offset_ms"""
 _READ_PATHS: Final = f"""
 SELECT t.number, max(t.changed_at, coalesce(c.changed_at, 0)), c.activities, c.systems, c.first_at, c.last_at, (
@@ -51,12 +53,15 @@ UPDATE monitor_cases SET (activities, systems, first_at, last_at, variant, step_
     changed_at) = (?, ?, ?, ?, ?, ?, ?, ?, ?) WHERE number = ?"""
 _ADD_VARIANT: Final = """
 INSERT INTO monitor_variants VALUES (?, ?, ?, ?, ?)
-ON CONFLICT DO UPDATE SET count = count + excluded.count, total_ms = total_ms + excluded.total_ms"""
+ON CONFLICT (id)
+DO UPDATE SET count = count + excluded.count, total_ms = total_ms + excluded.total_ms"""
 _ADD_PLACE: Final = """
-INSERT INTO monitor_places VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count"""
+INSERT INTO monitor_places VALUES (?, ?, ?, ?) ON CONFLICT (monitor, activity, system)
+DO UPDATE SET count = count + excluded.count"""
 _ADD_RETURN: Final = """
 INSERT INTO monitor_returns VALUES (?, ?, ?, ?, ?)
-ON CONFLICT DO UPDATE SET count = count + excluded.count, case_count = case_count + excluded.case_count"""
+ON CONFLICT (monitor, system, via)
+DO UPDATE SET count = count + excluded.count, case_count = case_count + excluded.case_count"""
 
 
 class Touched(NamedTuple):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 if TYPE_CHECKING:
     import sqlite3
@@ -16,7 +16,8 @@ CANCELLATION: Final = "cancellation"
 
 _SET_ACTIVITY: Final = """
 INSERT INTO monitor_activities (monitor, id, name, kind) VALUES (?, ?, ?, ?)
-ON CONFLICT DO UPDATE SET name = excluded.name, kind = excluded.kind RETURNING number"""
+ON CONFLICT (monitor, id) DO UPDATE SET name = excluded.name, kind = excluded.kind"""
+_FIND_ACTIVITY: Final = "SELECT number FROM monitor_activities WHERE monitor = ? AND id = ?"
 
 
 class Activity(NamedTuple):
@@ -53,7 +54,8 @@ class Names:
         """Return an activity's number, or None if there are too many. It keeps its latest name."""
         number = self._activity_numbers.get(activity.id)
         if len(self.activities) < MAX_ACTIVITIES if number is None else self.activities[number] != activity:
-            ((number,),) = self._database.execute(_SET_ACTIVITY, (self._monitor, *activity)).fetchall()
+            self._database.execute(_SET_ACTIVITY, (self._monitor, *activity))
+            ((number,),) = self._database.execute(_FIND_ACTIVITY, (self._monitor, activity.id)).fetchall()
             self.activities[number] = activity
             self._activity_numbers[activity.id] = number
         return number
@@ -61,8 +63,8 @@ class Names:
     def add_system(self, system: str) -> int:
         """Return a system's number."""
         if system not in self._system_numbers and len(self._system_numbers) < MAX_SYSTEMS:
-            query = "INSERT INTO monitor_systems (monitor, id) VALUES (?, ?) RETURNING number"
-            ((number,),) = self._database.execute(query, (self._monitor, system)).fetchall()
+            query = "INSERT INTO monitor_systems (monitor, id) VALUES (?, ?)"
+            number = cast("int", self._database.execute(query, (self._monitor, system)).lastrowid)
             self.systems[number] = system
             self._system_numbers[system] = number
         return self._system_numbers.get(system, OTHER_SYSTEM)

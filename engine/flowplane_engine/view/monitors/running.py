@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 _COUNT: Final = """
 INSERT INTO running_variants SELECT monitor, variant, last_activity, {change} FROM monitor_cases
-WHERE number = {row}.number ON CONFLICT DO UPDATE SET count = count + excluded.count"""
+WHERE number = {row}.number ON CONFLICT (monitor, variant) DO UPDATE SET count = count + excluded.count"""
 _IS_ONLY_INSTANCE: Final = """
 NOT EXISTS (SELECT 1 FROM running_cases WHERE number = {row}.number AND instance != {row}.instance)"""
 RUNNING_TABLES: Final = f"""

@@ -96,7 +96,8 @@ def remove_events(database: sqlite3.Connection, numbers: Iterable[int]) -> None:
         query = f"{_STEPS} WHERE instance IS NULL AND origin {_LISTED}"
         remove_steps(database, database.execute(query, listed).fetchall())
     with transaction(database):
-        types = database.execute(f"DELETE FROM events WHERE number {_LISTED} RETURNING source, type", listed).fetchall()
+        types = database.execute(f"SELECT source, type FROM events WHERE number {_LISTED}", listed).fetchall()
+        database.execute(f"DELETE FROM events WHERE number {_LISTED}", listed)
         database.executemany("UPDATE event_types SET count = count - 1 WHERE (source, type) = (?, ?)", types)
         database.execute("DELETE FROM event_types WHERE count <= 0")
 

@@ -109,8 +109,9 @@ def compact_sums(database: sqlite3.Connection, now: int, max_bytes: int) -> Iter
     for definition, slot in database.execute("SELECT DISTINCT definition, slot FROM sums").fetchall():
         if (wider := find_stored_slot(slot, log_time)) != slot:
             with transaction(database):
-                rows = database.execute(f"DELETE {_IN_SLOT} RETURNING kind, name, content", (definition, slot))
-                for kind, name, content in rows.fetchall():
+                rows = database.execute(f"SELECT kind, name, content {_IN_SLOT}", (definition, slot)).fetchall()
+                database.execute(f"DELETE {_IN_SLOT}", (definition, slot))
+                for kind, name, content in rows:
                     add_sums(database, definition, kind, wider, name, Sums.decode(content))
             yield
     year = PERIODS["1y"]

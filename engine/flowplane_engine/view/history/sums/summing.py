@@ -179,9 +179,10 @@ class _Summing:
         for element_id, sums in self.read_steps(_OF_INSTANCES, listed):
             add_sums(database, definition, "step", slot, element_id, sums)
         if database.execute("SELECT 1 FROM omitted_steps").fetchone():
-            query = f"DELETE FROM omitted_steps WHERE {_IS_LISTED} RETURNING name, content"
+            query = f"SELECT name, content FROM omitted_steps WHERE {_IS_LISTED}"
             for element_id, content in database.execute(query, (listed,)).fetchall():
                 add_sums(database, definition, "step", slot, element_id, Sums.decode(content))
+            database.execute(f"DELETE FROM omitted_steps WHERE {_IS_LISTED}", (listed,))
 
     def read_steps(self, elements: str, *values: object) -> Iterator[tuple[str, Sums]]:
         database = self._database
