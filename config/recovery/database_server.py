@@ -20,6 +20,8 @@ from config.connections.database import to_libpq
 
 # Every server has this database, and no application uses it.
 MAINTENANCE_DATABASE = "postgres"
+# config/sql/roles.sql creates it on managed servers.
+TEMPLATE_DATABASE = "flowplane_template"
 # PostgreSQL's limit is 63 bytes, and the longest suffix takes 25.
 MAX_NAME_LENGTH = 38
 # A closed connection stays visible for a moment, longer on a busy server. PostgreSQL waits just as long when it renames
@@ -109,14 +111,27 @@ class DatabaseServer:
 
     def _create_new_database(self) -> None:
         """Create the database as config/sql/roles.sql does, but without granting access yet."""
+        has_template = self._query("SELECT FROM pg_database WHERE datname = %s", TEMPLATE_DATABASE)
+        template = TEMPLATE_DATABASE if has_template else "template0"
         try:
-            self._execute("CREATE DATABASE {} TEMPLATE template0 ENCODING 'UTF8'", self.new_name)
+            self._execute("CREATE DATABASE {} TEMPLATE {} ENCODING 'UTF8'", self.new_name, template)
+        except errors.ObjectInUse as error:
+            raise InstallationBackupError(
+                f"Close the connections to the database {template}, and try again."
+            ) from error
         except errors.InsufficientPrivilege as error:
             raise InstallationBackupError(
                 f"flowplane_owner may not create a database ({error.diag.message_primary}). Ask the administrator to "
                 "run `flowplane database roles --apply URL` again."
             ) from error
         self._execute("REVOKE ALL ON DATABASE {} FROM PUBLIC", self.new_name)
+        with psycopg.connect(**{**to_libpq(django_connection.settings_dict), "dbname": self.new_name}) as created:
+            query = "SELECT pg_has_role(nspowner, 'USAGE') FROM pg_namespace WHERE nspname = 'public'"
+            if created.execute(query).fetchone() == (False,):
+                raise InstallationBackupError(
+                    "On this server, flowplane_owner does not own the schema of a new database. Ask the administrator "
+                    "to run `flowplane database roles --apply URL` again."
+                )
 
     def swap(self, *, terminate_connections: bool, keep: bool) -> str:
         """Replace the current database with the new one, by renaming both in one transaction.

@@ -65,6 +65,19 @@ WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = 'flowplane')
 REVOKE ALL ON DATABASE flowplane FROM PUBLIC;
 GRANT CONNECT ON DATABASE flowplane TO flowplane_app, flowplane_system;
 
+-- On some managed servers, such as Azure's, a new database's owner does not own its schema. A restore cannot change
+-- that, so it starts from this empty database.
+SELECT NOT rolsuper OR to_regrole('azure_pg_admin') IS NOT NULL AS is_managed FROM pg_roles WHERE rolname = current_user
+\gset
+\if :is_managed
+    SELECT 'CREATE DATABASE flowplane_template OWNER flowplane_owner ENCODING ''UTF8'' TEMPLATE template0'
+    WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = 'flowplane_template')
+    \gexec
+    REVOKE ALL ON DATABASE flowplane_template FROM PUBLIC;
+    \connect flowplane_template
+    ALTER SCHEMA public OWNER TO flowplane_owner;
+\endif
+
 \connect flowplane
 SET client_min_messages = warning;
 

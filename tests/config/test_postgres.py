@@ -8,11 +8,12 @@ import pytest
 from django.apps import apps
 from django.core.management import CommandError, call_command
 from django.core.management.sql import emit_post_migrate_signal
-from django.db import connection
+from django.db import connection, connections
 
 from config.archive import InstallationBackupError
 from config.checks import postgres_version
 from config.connections.database import read_database_url
+from config.recovery.database_server import database_server
 from config.recovery.postgres_tools import find_tools
 from embedded import database
 from embedded.setup import CHECKOUT
@@ -22,7 +23,13 @@ from tools.testbench import Testbench
 
 def provide_roles_as_managed_administrator(home, _binaries):
     with psycopg.connect(database.superuser_address(home), autocommit=True) as superuser:
-        superuser.execute("CREATE ROLE administrator CREATEROLE CREATEDB")
+        # As on Azure, a role of the provider owns the schema of each new database.
+        superuser.execute("CREATE ROLE provider")
+        superuser.execute("CREATE ROLE administrator CREATEROLE CREATEDB IN ROLE provider")
+        superuser.execute("ALTER DATABASE template0 ALLOW_CONNECTIONS true")
+        with psycopg.connect(database.superuser_address(home), dbname="template0") as template:
+            template.execute("ALTER SCHEMA public OWNER TO provider")
+        superuser.execute("ALTER DATABASE template0 ALLOW_CONNECTIONS false")
     # The option also applies after the file's \connect.
     address = f"{database.superuser_address(home)} options=-crole=administrator"
     for _ in range(2):
@@ -54,6 +61,26 @@ def test_roles_can_be_created_without_a_superuser(url):
         web.execute("INSERT INTO words VALUES ('granted')")
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             web.execute("CREATE TABLE mine ()")
+
+
+def test_a_dump_is_restored_where_the_provider_owns_new_schemas(url, monkeypatch):
+    monkeypatch.setattr(connections["default"], "settings_dict", address := read_database_url(url))
+    dump = subprocess.run([PROGRAMS / "pg_dump", "-Fc", url], capture_output=True, check=True).stdout
+    with database_server() as server, server.new_database():
+        find_tools(PROGRAMS, server_major=16).restore_dump({**address, "NAME": server.new_name}, iter([dump]))
+        with psycopg.connect(url, dbname=server.new_name) as restored:
+            assert restored.execute("SELECT to_regclass('words')").fetchone() == ("words",)
+
+
+def test_without_the_template_a_restore_names_the_remedy(url, monkeypatch):
+    monkeypatch.setattr(connections["default"], "settings_dict", read_database_url(url))
+    monkeypatch.setattr("config.recovery.database_server.TEMPLATE_DATABASE", "absent")
+    with (
+        pytest.raises(InstallationBackupError, match="roles --apply"),
+        database_server() as server,
+        server.new_database(),
+    ):
+        pass
 
 
 @pytest.mark.servers
