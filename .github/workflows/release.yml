@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-        with: {persist-credentials: false}
+        with: {persist-credentials: false, fetch-depth: 0}
       - run: sudo make release TAG="$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v6
         with: {name: release, path: dist/release, if-no-files-found: error}

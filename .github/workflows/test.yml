@@ -62,7 +62,25 @@ jobs:
     timeout-minutes: 70
     steps:
       - uses: actions/checkout@v5
-        with: {persist-credentials: false}
+        with: {persist-credentials: false, fetch-depth: 0}
       # The testbed's images are made of Debian's packages.
       - run: sudo apt-get update && sudo apt-get install --yes debian-archive-keyring
       - run: sudo make test-all NAME=kubernetes
+
+  # The commands of docs/start/kubernetes.md. GitHub's image has Docker, kind, Helm and kubectl.
+  trial:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - run: kind create cluster --wait 5m
+      - run: container/load-images kind
+      - run: >-
+          helm install flowplane charts/flowplane -n flowplane --create-namespace
+          -f charts/flowplane/trial.yaml --wait --wait-for-jobs --timeout 15m
+      - run: |
+          kubectl -n flowplane port-forward deployment/edge 8080 8443 26500 &
+          curl --fail --retry 30 --retry-delay 2 --retry-all-errors http://localhost:8080/accounts/signup/
+      - if: failure()
+        run: kubectl get pods,events --all-namespaces
