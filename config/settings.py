@@ -207,6 +207,7 @@ if isinstance(_mail, Path):
     EMAIL_BACKEND = "django.core.mail.backends.filebased.EmailBackend"
     EMAIL_FILE_PATH = str(_mail)
 else:
+    EMAIL_BACKEND = "config.connections.smtp.EmailBackend"
     EMAIL_HOST, EMAIL_PORT = _mail.host, _mail.port
     EMAIL_HOST_USER, EMAIL_HOST_PASSWORD = _mail.user, _mail.password
     EMAIL_USE_SSL, EMAIL_USE_TLS = _mail.encryption == "implicit", _mail.encryption == "starttls"

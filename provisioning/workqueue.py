@@ -32,6 +32,8 @@ PENDING_TTL_MILLISECONDS = 1000
 WATCHED_KEY = "flowplane.watched.{}"
 WATCHED_TTL_MILLISECONDS = 60_000
 
+PROBE_KEY = "flowplane.probe"
+
 
 def notify(cluster_id: UUID, *, delay_seconds: float = 0.0) -> None:
     """Send a notification, to be handled after the delay. The worker processes due clusters in fair order.
@@ -87,11 +89,22 @@ def clear_watch(region_slug: str) -> None:
         _call_redis(producer, lambda redis: redis.delete(WATCHED_KEY.format(region_slug)))
 
 
-def is_broker_reachable() -> bool:
-    """Return whether the broker responds to a ping."""
-    with suppress(OperationalError), current_app.producer_or_acquire() as producer:
-        return bool(_call_redis(producer, lambda redis: redis.ping()))
-    return False
+def find_broker_problem() -> str:
+    """Return why Redis cannot carry messages, or "". A ping would also succeed on a replica or in a cluster."""
+
+    def probe(redis: Any) -> None:
+        # Workers read several keys at once, which a cluster refuses.
+        redis.exists(PROBE_KEY, PENDING_KEY)
+        redis.set(PROBE_KEY, 1, px=PENDING_TTL_MILLISECONDS)
+
+    try:
+        with current_app.producer_or_acquire() as producer:
+            _call_redis(producer, probe)
+    except OperationalError as error:
+        if "slot" in str(error).lower() or "cluster" in type(error.__cause__).__name__.lower():
+            return "Redis runs in cluster mode, which is not supported"
+        return "Redis is unavailable or refuses to write"
+    return ""
 
 
 def is_watched(region_slug: str) -> bool:

@@ -17,10 +17,11 @@ from allauth.account.utils import user_pk_to_url_str
 from django.conf import settings
 from django.core.mail import EmailMessage, get_connection
 from django.core.mail.message import sanitize_address
-from django.db.models import Exists, F, OuterRef, Q, QuerySet
+from django.db.models import Exists, F, Max, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 from django.template.loader import render_to_string
 from django.urls import reverse
+from django.utils.encoding import force_bytes
 
 from tenants import tokens
 from tenants.db_time import database_now
@@ -45,8 +46,12 @@ _BULK_BATCH = 100
 _CLIENT_REJECTED_CODES = frozenset({421, 454, 530, 534, 535, 538})
 # These replies use the same codes as a rejected mailbox, so only the text distinguishes them.
 _CLIENT_REJECTED_REPLY = re.compile(
-    rb"relay(ing)? (access )?(denied|not permitted)|unable to relay|(sender address|client host) rejected", re.I
+    rb"relay(ing)? (access )?(denied|not permitted)|unable to relay|(sender address|client host) rejected"
+    rb"|not verified|verified sender|send ?as ?denied",
+    re.I,
 )
+# RFC 3463's codes for a refusal by the mail system or by its policy, as opposed to the address or the mailbox.
+_GENERAL_REFUSAL = re.compile(rb"\s*(5\.7|[45]\.3)\.\d")
 _FIRST_PERMANENT_CODE = 500
 
 
@@ -57,6 +62,7 @@ class DeliveryResult(Enum):
     NOTHING_TO_SEND = auto()  # not due, claimed by another process, or no longer needed
     DEFERRED = auto()  # temporary failure for this recipient
     REFUSED = auto()  # permanent: RFC 5321, 4.2.1 forbids repeating the request
+    SUSPECT = auto()  # like REFUSED, unless another recipient's mail meets the same fate
     SERVER_UNAVAILABLE = auto()  # also a rejected login or sender, since the next mail would fail too
 
 
@@ -168,9 +174,31 @@ def _attempt(mail_id: UUID) -> DeliveryResult:
     OutgoingMail.objects.filter(pk=mail_id, sent_at=None).update(
         due_at=F("due_at") if is_retried else None,
         sent_at=Now() if result is DeliveryResult.SENT else None,
-        refused_at=Now() if result in (DeliveryResult.DEFERRED, DeliveryResult.REFUSED) else None,
+        refused_at=Now()
+        if result in (DeliveryResult.DEFERRED, DeliveryResult.REFUSED, DeliveryResult.SUSPECT)
+        else None,
+        suspected_at=Now() if result is DeliveryResult.SUSPECT else None,
     )
+    if result is DeliveryResult.SUSPECT and _requeue_if_outage():
+        return DeliveryResult.SERVER_UNAVAILABLE
     return result
+
+
+def _requeue_if_outage() -> bool:
+    """Keep the suspect mails since the last success, if they have several recipients. Return whether they do.
+
+    Some providers refuse an unverified sender only after the text, with the same reply as for a single unwanted mail.
+    """
+    suspects = OutgoingMail.objects.filter(suspected_at__isnull=False)
+    if last_sent_at := OutgoingMail.objects.aggregate(last=Max("sent_at"))["last"]:
+        suspects = suspects.filter(suspected_at__gt=last_sent_at)
+    if suspects.values("address").distinct().count() <= 1:
+        return False
+    log.error("the mail server refuses every mail: check that it accepts FLOWPLANE_EMAIL_FROM as the sender")
+    for row in suspects.filter(due_at=None, attempts__lt=MAX_ATTEMPTS):
+        retry_at = Now() + FIRST_RETRY * RETRY_FACTOR ** (row.attempts - 1)
+        suspects.filter(pk=row.pk).update(due_at=retry_at, refused_at=None)
+    return True
 
 
 def _claim(mail_id: UUID) -> OutgoingMail | None:
@@ -212,13 +240,18 @@ def _classify(error: OSError) -> tuple[DeliveryResult, int | None]:
         ((code, reply),) = error.recipients.values()
         if code in _CLIENT_REJECTED_CODES or _CLIENT_REJECTED_REPLY.search(reply):
             return DeliveryResult.SERVER_UNAVAILABLE, code
+        if _GENERAL_REFUSAL.match(reply):
+            return _classify_general(code), code
         return DeliveryResult.REFUSED if code >= _FIRST_PERMANENT_CODE else DeliveryResult.DEFERRED, code
     if isinstance(error, SMTPDataError) and error.smtp_code not in _CLIENT_REJECTED_CODES:
-        return (
-            DeliveryResult.REFUSED if error.smtp_code >= _FIRST_PERMANENT_CODE else DeliveryResult.SERVER_UNAVAILABLE,
-            error.smtp_code,
-        )
+        is_about_client = _CLIENT_REJECTED_REPLY.search(force_bytes(error.smtp_error))
+        if not is_about_client:
+            return _classify_general(error.smtp_code), error.smtp_code
     return DeliveryResult.SERVER_UNAVAILABLE, getattr(error, "smtp_code", None)
+
+
+def _classify_general(code: int) -> DeliveryResult:
+    return DeliveryResult.SUSPECT if code >= _FIRST_PERMANENT_CODE else DeliveryResult.SERVER_UNAVAILABLE
 
 
 # --- Links, derived from ids and keys ---------------------------------------------------------------------------------

@@ -81,6 +81,8 @@ def _read_tls(url: Url) -> dict[str, Any] | None:
     mode = _VERIFY_MODES[parameters.get("ssl_cert_reqs", "required")]
     return {
         "ssl_cert_reqs": mode,
+        # See `common.tls_clients`.
+        "ssl_exclude_verify_flags": [ssl.VERIFY_X509_STRICT],
         "ssl_check_hostname": url.read_flag("ssl_check_hostname", default=mode is not ssl.CERT_NONE),
         **{name: parameters[name] for name in _TLS_TEXTS if name in parameters},
     }

@@ -145,11 +145,9 @@ def _check_installation() -> HealthCheck:
 
 def _check_broker() -> HealthCheck:
     """Report a Redis outage without failing, because Redis only speeds work up."""
-    if workqueue.is_broker_reachable():
-        return HealthCheck(True, "Redis is available.")
-    return HealthCheck(
-        True, "Redis is unavailable, so the clock process does all work, more slowly. The worker's log has the cause."
-    )
+    if problem := workqueue.find_broker_problem():
+        return HealthCheck(True, f"{problem}, so the clock process does all work, more slowly. See the worker's log.")
+    return HealthCheck(True, "Redis is available.")
 
 
 def _check_regions() -> HealthCheck:

@@ -431,6 +431,7 @@ OPERATOR_ALERTS = {
             pk__in=mail.backlog(), created_at__lt=Now() - timedelta(seconds=installation.MAX_UNSENT_MAIL_SECONDS)
         ),
     ),
+    "broker": OperatorAlert("Redis unusable", Installation, _if(lambda: bool(workqueue.find_broker_problem()))),
     "closures": OperatorAlert("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
     "notice": OperatorAlert("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
     "payments": OperatorAlert("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),

@@ -9,6 +9,7 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
+import certifi
 import requests
 from allauth.account.models import EmailAddress
 from allauth.socialaccount.internal.jwtkit import verify_jti
@@ -16,8 +17,10 @@ from allauth.socialaccount.providers.oauth2.client import OAuth2Error
 from allauth.socialaccount.providers.openid_connect.provider import OpenIDConnectProvider
 from django.conf import settings
 from django.urls import reverse
+from requests.adapters import HTTPAdapter
 
 from common.errors import NotPermitted
+from common.tls_clients import make_client_context
 from tenants.auth.sign_up import is_in_domains
 from tenants.federation.claims import Claims, address_in, claims_refusal, is_address_verified
 from tenants.federation.oidc_client import DISCOVERY_PATH, Client, ProtocolError, WrongIssuer, read_endpoints
@@ -42,6 +45,18 @@ class _Discovery:
 _discoveries: dict[object, _Discovery] = {}
 
 
+class _TlsAdapter(HTTPAdapter):
+    """Gives each connection, also one through a proxy, Flowplane's rules for certificates."""
+
+    def __init__(self, ca_file: str) -> None:
+        super().__init__()
+        self._ca_file = ca_file
+
+    def build_connection_pool_key_attributes(self, *args: Any, **options: Any) -> Any:
+        host, pool = super().build_connection_pool_key_attributes(*args, **options)
+        return host, {**pool, "ssl_context": make_client_context(self._ca_file or certifi.where())}
+
+
 @dataclass(frozen=True, slots=True)
 class _OperatorTransport:
     """Reaches any address, also a private one, because an operator has chosen the provider."""
@@ -53,9 +68,11 @@ class _OperatorTransport:
 
     def send(self, method: str, url: str, *, headers: Mapping[str, str], body: bytes | None = None) -> Response:
         try:
-            response = requests.request(
-                method, url, headers=dict(headers), data=body, timeout=TIMEOUT_SECONDS, verify=self.ca_file or True
-            )
+            with requests.Session() as session:
+                session.mount("https://", _TlsAdapter(self.ca_file))
+                response = session.request(
+                    method, url, headers=dict(headers), data=body, timeout=TIMEOUT_SECONDS, verify=self.ca_file or True
+                )
         except requests.RequestException as error:
             raise OutboundFailed(str(error)) from error
         return Response(response.status_code, dict(response.headers.lower_items()), response.content)

@@ -60,6 +60,8 @@ class OutgoingMail(models.Model):
     sent_at = models.DateTimeField(null=True, blank=True)
     # Set if the last attempt reached a working server that refused this one mail.
     refused_at = models.DateTimeField(null=True, blank=True)
+    # Set if that refusal did not blame the recipient, and so may apply to all mail.
+    suspected_at = models.DateTimeField(null=True, editable=False)
 
     class Meta:
         indexes = [models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="mail_due")]

@@ -14,7 +14,7 @@ from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from http import HTTPStatus
-from http.client import HTTPConnection, HTTPException, HTTPResponse
+from http.client import HTTPConnection, HTTPException, HTTPResponse, IncompleteRead
 from typing import Any
 
 import certifi
@@ -23,6 +23,7 @@ from requests.utils import get_environ_proxies
 
 from common import __version__, pools
 from common.errors import InvalidRequest, Temporary
+from common.tls_clients import make_client_context
 from flowplane_shared.addresses import Target, check_url, parse_url, resolve_allowed
 from flowplane_shared.proxy import UNREACHABLE, Proxy, ProxyFailed, check_tunnel
 
@@ -110,6 +111,9 @@ def send(
             content = b""
             if max_bytes:
                 content = response.read(max_bytes + 1)
+                # With a size, `read` does not report a body that ends before its announced length.
+                if response.length and len(content) <= max_bytes:
+                    raise IncompleteRead(content)
             # What the deadline has cut off can look complete.
             _seconds_until(deadline)
     except ssl.SSLCertVerificationError:
@@ -209,6 +213,6 @@ def _tunnel(proxy: Proxy, address: str, port: int, deadline: float, stack: ExitS
 @lru_cache(maxsize=1)
 def _load_tls(ca_file: str | None) -> ssl.SSLContext:
     """Trust the public CAs, and the operator's or else the system's."""
-    context = ssl.create_default_context(cafile=ca_file)
+    context = make_client_context(ca_file)
     context.load_verify_locations(certifi.where())
     return context

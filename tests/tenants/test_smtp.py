@@ -44,7 +44,7 @@ def replies(settings: Any) -> Iterator[Replies]:
             lambda: SMTP(handler, hostname="localhost", auth_require_tls=False, loop=loop), "127.0.0.1", 0
         )
     )
-    settings.EMAIL_BACKEND = "django.core.mail.backends.smtp.EmailBackend"
+    settings.EMAIL_BACKEND = "config.connections.smtp.EmailBackend"
     settings.EMAIL_HOST, settings.EMAIL_PORT = server.sockets[0].getsockname()
     thread = threading.Thread(target=loop.run_forever)
     thread.start()
@@ -73,6 +73,8 @@ def fail_once(address: str = "nobody@example.com") -> OutgoingMail:
         ("RCPT", "501 5.1.3 Bad address", False, 200),
         ("RCPT", "450 4.1.2 Domain not found", True, 200),
         ("DATA", "554 5.7.1 Looks like spam", False, 200),
+        ("DATA", "554 Message rejected: Email address is not verified.", True, 503),
+        ("RCPT", "451 4.3.0 Lookup failure", True, 503),
         ("DATA", "452 4.3.1 Disk full", True, 503),
         ("RCPT", "421 4.3.2 Shutting down", True, 503),
         ("RCPT", "530 5.7.0 Authentication required", True, 503),
@@ -119,3 +121,31 @@ def test_deferred_mail_is_retried_and_does_not_block_others(replies: Replies) ->
     assert services.send_overdue_mail() == 1
     make_overdue(deferred)
     assert services.send_overdue_mail() == 1
+
+
+@pytest.mark.parametrize(("command", "reply"), [("DATA", "554 No"), ("RCPT", "550 5.7.1 Account paused")])
+def test_refusals_for_several_recipients_are_an_outage_that_loses_no_mail(replies, client, command, reply):
+    rows = []
+    for address in ("ada@example.com", "bo@example.com"):
+        replies[command] = reply
+        rows.append(fail_once(address))
+    assert not OutgoingMail.objects.filter(due_at=None).exists()
+    for row in rows:
+        make_overdue(row)
+    assert client.get("/readyz").status_code == 503
+    assert services.send_overdue_mail() == 2
+
+
+def test_refusals_with_a_success_between_them_are_no_outage(replies):
+    for address in ("ada@example.com", "bo@example.com"):
+        assert mail.deliver(queue().pk)
+        replies["DATA"] = "554 No"
+        assert fail_once(address).due_at is None
+
+
+@pytest.mark.usefixtures("replies")
+def test_a_silent_server_fails_readiness(settings, client):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        settings.EMAIL_PORT, settings.EMAIL_TIMEOUT = silent.getsockname()[1], 0.1
+        assert fail_once().due_at is not None
+    assert client.get("/readyz").status_code == 503

@@ -411,6 +411,14 @@ groups:
           concern: mail
           summary: Mail is not being delivered.
           runbook: docs/admin/connections.md
+      - alert: FlowplaneRedisUnusable
+        expr: max without (instance, pod) (flowplane_concerns{concern="broker"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: broker
+          summary: Redis is unavailable, refuses to write, or runs in cluster mode.
+          runbook: docs/runbook.md#redis-is-unavailable
       - alert: FlowplaneClosuresStuck
         expr: max without (instance, pod) (flowplane_concerns{concern="closures"}) > 0
         labels: {severity: warning}

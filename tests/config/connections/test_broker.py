@@ -4,6 +4,7 @@ import socket
 import subprocess
 
 import pytest
+from celery import Celery
 from django.core.exceptions import ImproperlyConfigured
 from kombu import Connection
 from kombu.exceptions import OperationalError
@@ -13,6 +14,8 @@ from config.connections.broker import read_broker_url
 from embedded.home import locate
 from embedded.http_client import wait_for
 from embedded.installing.programs import REDIS, provide_program
+from provisioning import workqueue
+from tests.config.connections.failover import Failover
 from tools.scratch import free_port
 
 
@@ -59,6 +62,49 @@ def test_first_reachable_sentinel_names_the_master(relay, home, tmp_path):
                 assert ping(f"sentinel://{hosts}/0?master_name=main&sentinel_password=a;b")
         finally:
             sentinel.kill()
+
+
+@pytest.fixture
+def use_broker(monkeypatch):
+    with Celery(set_as_current=False, fixups=[]) as other:
+
+        def use(url):
+            broker = read_broker_url(url)
+            other.conf.update(broker_url=broker.url, broker_transport_options=broker.transport_options)
+            monkeypatch.setattr(workqueue, "current_app", other)
+
+        yield use
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ("--cluster-enabled yes --cluster-port {port}", "cluster mode"),
+        ("--replicaof 127.0.0.1 {port}", "refuses to write"),
+        ("--maxmemory 1", "refuses to write"),
+    ],
+)
+def test_a_server_that_answers_pings_but_carries_no_message_is_reported(use_broker, tmp_path, options, problem):
+    port = free_port()
+    arguments = f"--bind 127.0.0.1 --port {port} {options.format(port=free_port())}".split()
+    with subprocess.Popen(
+        [provide_program(locate().cache, REDIS), *arguments], cwd=tmp_path, stdout=subprocess.PIPE
+    ) as server:
+        try:
+            assert any(b"Ready to accept" in line for line in server.stdout)
+            use_broker(f"redis://127.0.0.1:{port}")
+            assert problem in workqueue.find_broker_problem()
+        finally:
+            server.kill()
+
+
+@pytest.mark.faults
+def test_a_silent_connection_is_replaced(use_broker, relay, home):
+    failover = Failover()
+    use_broker(f"redis://127.0.0.1:{relay(home.broker_socket, failover.accept)}")
+    assert workqueue.find_broker_problem() == ""
+    failover.lose_server_behind_proxy()
+    assert "" in (workqueue.find_broker_problem() for _ in range(3))
 
 
 def test_password_with_special_characters_reaches_celery_intact():
