@@ -73,6 +73,13 @@ class Environment:
         """Return a whole number, or None when the variable is not set."""
         return self.number(name) if self.text(name, None) is not None else None
 
+    def optional_days(self, name: str, *, at_least: int) -> int | None:
+        """Return a period in days, or None when the variable is not set."""
+        if self.text(name, None) is None:
+            return None
+        allowed = range(at_least, 36_501)
+        return self._parse(name, None, int, f"a number of days from {at_least} to {allowed[-1]}", allowed.__contains__)
+
     def percent(self, name: str, default: int) -> int:
         """Return a whole number from 0 to 100, which may end in %."""
         expected = "a whole number from 0 to 100"

@@ -379,6 +379,8 @@ STATUS_STORE: dict[str, Any] | None = _status and {
 # The heartbeat file of the worker, clock and watch processes (common/pulse.py).
 PULSE_FILE = Path(file) if (file := env.text("PULSE_FILE", "")) else None
 LOG_FORMAT = env.one_of("LOG_FORMAT", ("text", "json"), "text")
+AUDIT_RETENTION_DAYS = env.optional_days("AUDIT_RETENTION_DAYS", at_least=90)
+RECORD_RETENTION_DAYS = env.optional_days("RECORD_RETENTION_DAYS", at_least=90)
 LOG_REQUESTS = env.flag("LOG_REQUESTS", "off")
 TRACES_URL = env.optional_web_address("TRACES_URL")
 TRACES_PERCENT = env.percent("TRACES_PERCENT", 100)

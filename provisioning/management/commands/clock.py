@@ -29,7 +29,7 @@ from provisioning.reconciler.periodic import (
     sync_region_records,
     take_inventories,
 )
-from provisioning.services import stale_database, store_usage
+from provisioning.services import old_records, stale_database, store_usage
 from provisioning.services.closing import progress as closing
 from provisioning.services.cluster import automatic_restarts, schedules, sleep
 from provisioning.services.maintenance.periodic import run_maintenance
@@ -170,6 +170,7 @@ class Command(BaseCommand):
             (RETENTION_EVERY_SECONDS, webhooks.trim_logs),
             (RETENTION_EVERY_SECONDS, collection.delete_old_events),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
+            (RETENTION_EVERY_SECONDS, BackgroundTask(old_records.delete_old_records, is_due=old_records.has_period)),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),
         ]
         due = [0.0] * len(tasks)
