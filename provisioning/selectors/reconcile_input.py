@@ -114,6 +114,8 @@ class ReconcileInput:
         """The row's `rollout_deadline` as it stands now. A retry may have renewed it since the last reconciliation."""
         if self.row.rollout_deadline is None:
             return None
+        if self.row.pause_reason:
+            return self.now + ROLLOUT_TIMEOUT
         moved = after_gap(self.row.rollout_deadline, reconciled_at=self.row.observed_at, now=self.now)
         return min(moved, self.now + ROLLOUT_TIMEOUT)
 

@@ -4,11 +4,12 @@ import pytest
 
 from billing.models import UsageSpan
 from provisioning import services, workqueue
-from provisioning.domain.enums import OperationKind
+from provisioning.domain.enums import OperationKind, PauseReason
 from provisioning.models import Cluster, Operation
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services import regions
 from provisioning.services.operations import open_operation
+from provisioning.services.stale_database import unpause_cluster
 from tenants.models import Audience
 from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
 from tests.provisioning.helpers import OPERATOR
@@ -288,3 +289,14 @@ def test_a_size_whose_added_node_never_serves_is_not_kept(world):
 
     assert world.finish(resumption).state == "succeeded"
     assert world.row.size_id == "three-3"
+
+
+def test_an_operators_review_does_not_count_against_a_rollouts_deadline(world):
+    operation = start_cluster(world, "three").send("upgrade")
+    world.run(60, until=lambda: world.engine.nodes[1].stopped_at)
+    Cluster.objects.update(pause_reason=PauseReason.STALE_DATABASE)
+    world.run(HOUR / 2)
+
+    unpause_cluster(actor=OPERATOR, cluster=world.row)
+
+    assert world.finish(operation).state == "succeeded"
