@@ -31,7 +31,7 @@ class NoticeUpdate:
 
 @dataclass(frozen=True, slots=True)
 class NoticeDetail:
-    """A notice as people read it. The newest update is first. `is_reserved` says that all its regions are."""
+    """A notice as people read it. The newest update is first. `is_reserved` says that one of its regions is."""
 
     row: Announcement
     title: str
@@ -70,7 +70,7 @@ def describe_notices(found: Iterable[Announcement]) -> list[NoticeDetail]:
     for row in rows:
         where = ", ".join(names.get(slug, slug) for slug in row.regions)
         updates = [NoticeUpdate(it["id"], datetime.fromisoformat(it["at"]), it["text"]) for it in row.updates]
-        is_reserved = bool(row.regions) and reserved.issuperset(row.regions)
+        is_reserved = not reserved.isdisjoint(row.regions)
         details.append(NoticeDetail(row, row.kind.capitalize() + (where and f" in {where}"), updates, is_reserved))
     return details
 
@@ -94,7 +94,7 @@ def public_notices(*, with_ended: bool = False) -> list[NoticeDetail]:
         ends_at__lte=Now() - HISTORY if with_ended else Now()
     )
     reserved = ArraySubquery(Region.objects.exclude(reserved_for=[]).values("pk"))
-    rows = rows.filter(Q(regions=[]) | ~Q(regions__contained_by=reserved))
+    rows = rows.exclude(regions__overlap=reserved)
     return describe_notices(rows.order_by(F("ends_at").desc(nulls_first=True), "-published_at")[: 2 * MAX_OPEN_NOTICES])
 
 

@@ -7,15 +7,16 @@ from django.utils import timezone
 from common.errors import Conflict, InvalidRequest
 from provisioning import selectors, services
 from provisioning.errors import InvalidSpec, NoRegionAvailable
-from provisioning.models import Announcement, Cluster, Region
+from provisioning.models import Announcement, Cluster, Orphan, Region
 from provisioning.monitoring.status.measuring import measure_regions
 from provisioning.selectors.service_notices import current_notices, public_notices
-from provisioning.services import regions
+from provisioning.services import orphans, regions
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from provisioning.services.operator.notices import apply_fields
 from tests.operator_site.operators import act
+from tests.operator_site.pages import make_orphan
 from tests.provisioning.conftest import cluster_request
-from tests.provisioning.helpers import act_on_region, create_backup
+from tests.provisioning.helpers import OPERATOR, act_on_region, create_backup
 from tests.provisioning.moves.conftest import run_until
 
 pytestmark = pytest.mark.django_db
@@ -91,6 +92,14 @@ def test_a_recovery_finds_no_place_in_a_barred_region(barred, alice):
 
     with pytest.raises(NoRegionAvailable):
         recover_cluster(actor=alice.actor, cluster_id=barred.pk)
+
+
+def test_an_orphan_is_not_adopted_in_a_barred_region(barred, alice):
+    orphan = make_orphan(alice)
+    Orphan.objects.update(region="other")
+
+    with pytest.raises(Conflict, match="may not use the region “other”"):
+        orphans.adopt(actor=OPERATOR, orphan_id=orphan.pk)
 
 
 def test_placement_prefers_a_reserved_region_to_an_emptier_one(cluster, alice, acorn):
