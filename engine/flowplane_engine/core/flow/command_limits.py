@@ -131,7 +131,7 @@ def find_excess(variables: bytes, receivers: int) -> str:
 def start_slice(tokens: Tokens) -> Callable[[], bool]:
     """Return a function that tells whether a call may take on one more item."""
     last_event = len(tokens.events) + MAX_DUE_EVENTS
-    last_byte = tokens.written_bytes + MAX_WRITTEN_BYTES
+    last_byte = tokens.written_bytes + tokens.budgets.memory_limits.limit_batch(MAX_WRITTEN_BYTES)
     last_effort = tokens.count_effort() + MAX_EFFORT
     pages = tokens.state.pages
     last_loaded = pages.loaded_bytes + MAX_LOADED_BYTES

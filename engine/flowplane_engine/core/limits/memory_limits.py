@@ -24,6 +24,7 @@ _DEFAULT_MEGABYTES_WITHOUT_LIMIT: Final = 512
 LOW_MEMORY_SHARE: Final = 0.8
 # What a node needs without instances. On the smallest size, the rest fits a multi-instance task with 50,000 items.
 _NODE_MEGABYTES: Final = 60
+_BATCHES_IN_MEMORY: Final = 256
 
 
 class Limits(NamedTuple):
@@ -74,6 +75,15 @@ class MemoryLimits:
     def find_limits(self, controls: Controls) -> Limits:
         """Return the limits that apply."""
         return Limits(*(getattr(controls, name) or value for name, value in self.default_limits._asdict().items()))
+
+    def limit_batch(self, size: int) -> int:
+        """Return how many of these bytes the work that can wait may add to one batch.
+
+        A batch takes about three times its size until it is on disk. On a small node, that alone can cause a shortage.
+        """
+        if self.is_tight and self.memory_bytes:
+            return min(size, self.memory_bytes // _BATCHES_IN_MEMORY)
+        return size
 
     def allows(self, size: int) -> bool:
         """Return whether running work may grow by this many bytes."""

@@ -3,7 +3,7 @@
 import pytest
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.limits.host import StaticHost
-from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from tests.core.growth import AWAIT, PAY
 from tests.core.partitions import Partitions, key_at
 from tests.core.scenario import Scenario
@@ -98,3 +98,16 @@ def test_while_memory_is_full_an_event_that_could_come_for_ever_is_refused():
         scenario.signal("news")
     scenario.publish("paid", "o-1", ttl=60)
     assert not scenario.active()
+
+
+def test_postponed_steps_fill_only_small_batches_while_memory_is_tight():
+    copying = b.service_task("copy", inputs={"copy": "=text"}, loop=b.loop("=items"))
+    scenario = Scenario(b.process(b.start(), copying), checks_each_command=False)
+    engine = scenario.engine
+    engine.take_over(MemoryLimits(90 * MEGABYTE, is_tight=True, pause_ms=0))
+    scenario.start({"items": [0] * 25, "text": "x" * 500_000})
+    before = engine.written_bytes
+
+    scenario.do(engine.process_due)
+
+    assert 0 < engine.written_bytes - before < MEGABYTE
