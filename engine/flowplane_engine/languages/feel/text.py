@@ -16,8 +16,11 @@ from flowplane_engine.languages.feel.values import Function, Range, UnaryTest
 
 
 def as_text(value: Any) -> str:
-    """Write a value for a header, a key or a message."""
-    return value if type(value) is str else write_text(value, Context({}, 0))
+    """Write a value for a header, a key or a message. Raises `EvaluationError` if it is too large or too deep."""
+    try:
+        return value if type(value) is str else write_text(value, Context({}, 0))
+    except RecursionError:
+        raise EvaluationError("this value is nested too deeply for a text") from None
 
 
 def write_text(value: Any, context: Context, *, is_inner: bool = False) -> str:
