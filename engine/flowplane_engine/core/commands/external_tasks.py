@@ -75,6 +75,9 @@ def work_on_external_task(tokens: Tokens, jobs: Jobs, key: int, work: ExternalWo
         case ExternalAction.FAIL:
             _check_worker(job, work.worker)
             _fail(tokens, jobs, job, work)
+            if job.owner.element.camunda7 is not None:
+                # In Camunda 7, the variables of a failure trigger no conditional event.
+                tokens.changes.unchecked.clear()
         case ExternalAction.THROW:
             _check_worker(job, work.worker)
             jobs.throw_error(key, work.code, work.message, work.variables)

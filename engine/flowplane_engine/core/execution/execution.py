@@ -86,7 +86,7 @@ class Execution:
         self._conditions = conditions
         self._ad_hoc = ad_hoc
         self._loops = Loops(tokens)
-        self._finish = Finisher(tokens, self._loops, ad_hoc).finish
+        self._finish = Finisher(tokens, self._loops, ad_hoc, conditions).finish
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
         self._effort = 0.0

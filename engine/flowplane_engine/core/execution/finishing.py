@@ -38,13 +38,15 @@ if TYPE_CHECKING:
     from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.waits.conditions import Conditions
     from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
 
 
 class Finisher:
     """Finishes element instances."""
 
-    def __init__(self, tokens: Tokens, loops: Loops, ad_hoc: AdHocSubprocesses) -> None:
+    def __init__(self, tokens: Tokens, loops: Loops, ad_hoc: AdHocSubprocesses, conditions: Conditions) -> None:
+        self._conditions = conditions
         self._tokens = tokens
         self._loops = loops
         self._ad_hoc = ad_hoc
@@ -65,6 +67,9 @@ class Finisher:
         ends_loop = False
         if (element.camunda7 or (parent and parent.element.camunda7)) and not instance.is_compensating:
             flows, ends_loop = self._end_camunda7(instance)
+            if instance.key not in tokens.state.instances:
+                # A conditional boundary event has interrupted it.
+                return
         elif parent is not None and not instance.is_compensating:
             if is_mapped:
                 results = {}
@@ -119,11 +124,16 @@ class Finisher:
         step = JuelStep(self._tokens, instance)
         flows: Sequence[SequenceFlow] = element.outgoing
         ends_loop = False
+        events: list[Element] = []
         if settings is not None:
             if settings.starts_late and not instance.arrived_flows:
                 step.start(settings)
+                if element.has_conditions and element.behavior is Behavior.PASS:
+                    events = self._conditions.list_fulfilled(step)
+            if events and events[-1].is_interrupting:
+                flows = ()
             # Camunda 7 chooses the flows before the element's end listeners and output parameters.
-            if not element.is_unconditional:
+            elif not element.is_unconditional:
                 flows = self._choose_flows(element, step.context, {})
             _require_room_for_tokens(parent, element, len(flows))
             step.end(instance, settings)
@@ -136,6 +146,7 @@ class Finisher:
             step.return_variables(instance)
         write = step.plan_writes()
         write()
+        self._conditions.trigger(instance, events)
         return flows, ends_loop
 
     def _evaluate_outputs(self, instance: ElementInstance, element: Element) -> dict[str, Any]:

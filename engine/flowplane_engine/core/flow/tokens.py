@@ -389,9 +389,10 @@ class Tokens:
     def complete(self, instance: ElementInstance, results: bytes) -> None:
         """Finish an instance with variables from outside."""
         if instance.element.has_conditions:
-            # Its work is done, so its own results must not trigger its boundary events.
+            # Its work is done, so its own results must not trigger its boundary events. In Camunda 7, they do.
+            ends_all = instance.element.camunda7 is None
             for wait in instance.waits:
-                if isinstance(wait, ConditionSubscription):
+                if isinstance(wait, ConditionSubscription) and (ends_all or wait.element is instance.element):
                     self.end_wait(wait)
         if results != NO_VARIABLES:
             self.take_results(instance, results)

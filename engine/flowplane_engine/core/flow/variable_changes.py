@@ -56,7 +56,7 @@ class VariableChanges:
     def _note(self, scope: ElementInstance, created: set[str], updated: set[str]) -> None:
         own_names: dict[int, set[str]] = {}
         for condition, subscriptions in self._state.condition_subscriptions[scope.key].items():
-            if names := _select_names(condition, created, updated):
+            if names := select_names(condition, created, updated):
                 self.effort += len(subscriptions) / SUBSCRIPTIONS_OF_FULL_EFFORT
                 for subscription in subscriptions.values():
                     # A subscription that is due has a postponed check, which will see this change too.
@@ -87,7 +87,8 @@ class VariableChanges:
         return False
 
 
-def _select_names(condition: Condition, created: set[str], updated: set[str]) -> set[str]:
+def select_names(condition: Condition, created: set[str], updated: set[str]) -> set[str]:
+    """Return the changed variables that a condition watches."""
     names: set[str] = set()
     if condition.sees_creation:
         names |= created & condition.variable_names

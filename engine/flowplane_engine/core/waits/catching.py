@@ -32,7 +32,6 @@ from flowplane_engine.core.records.events import (
     SignalPostponed,
     SignalSubscribed,
     Step,
-    TimerRepeated,
     TimerStarted,
     WaitEnded,
 )
@@ -264,14 +263,7 @@ class EventCatcher:
 
     def fire_timer(self, timer: Timer) -> None:
         """Fire a due timer and schedule its next repetition."""
-        if due := find_repetition(timer, self._state.now):
-            if timer.repetitions > 0:
-                left = timer.repetitions - 1
-            else:
-                left = timer.repetitions
-            self._tokens.emit(TimerRepeated(timer.key, due, left))
-        else:
-            self._tokens.emit(WaitEnded(timer.key))
+        self._tokens.emit(find_repetition(timer, self._state.now) or WaitEnded(timer.key))
         self.turns.dismiss(timer.key)
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.command_limits import MAX_START_EFFORT, find_excess
 from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.flow.variable_changes import select_names
 from flowplane_engine.core.records.events import ConditionScheduled, IncidentReason, Step, WaitEnded
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
@@ -22,6 +23,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
+    from flowplane_engine.core.flow.juel_steps import JuelStep
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ConditionSubscription, ElementInstance
     from flowplane_engine.core.waits.catching import EventCatcher
@@ -84,6 +86,31 @@ class Conditions:
             self.block(subscription, error.reason, str(error))
         else:
             self._catcher.trigger(owner, subscription.element, NO_VARIABLES)
+
+    def list_fulfilled(self, step: JuelStep) -> list[Element]:
+        """Return the boundary events that a task's own expression triggers, up to the first that interrupts.
+
+        Such a task works and ends in one step, so its variables are not written yet. Raises `EvaluationError`.
+        """
+        created: set[str] = set()
+        updated: set[str] = set()
+        for scope, variables in step.host.writes.items():
+            existing = self._state.open_scopes.read_fields(scope).keys()
+            created |= variables.keys() - existing
+            updated |= variables.keys() & existing
+        events = []
+        for event in step.instance.element.catches:
+            condition = event.condition
+            if condition and select_names(condition, created, updated) and holds(condition.expression, step.context):
+                events.append(event)
+                if event.is_interrupting:
+                    break
+        return events
+
+    def trigger(self, owner: ElementInstance, events: Iterable[Element]) -> None:
+        """Trigger the events of `list_fulfilled`."""
+        for event in events:
+            self._catcher.trigger(owner, event, NO_VARIABLES)
 
     def block(self, subscription: ConditionSubscription, reason: IncidentReason, message: str) -> None:
         """Raise an incident. Resolving it checks the condition again."""

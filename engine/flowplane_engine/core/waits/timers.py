@@ -6,13 +6,21 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.mappings import describe
 from flowplane_engine.core.flow.tokens import CannotContinue, Tokens
-from flowplane_engine.core.records.events import IncidentReason
+from flowplane_engine.core.records.events import IncidentReason, TimerRepeated
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, DECISIONS_FORMAT
 from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.languages.bpmn.cron import CycleEnded, is_cron
 from flowplane_engine.languages.bpmn.graph import TimerKind
-from flowplane_engine.languages.bpmn.times import Schedule, is_recent_interval, next_due, read_cycle, respell
+from flowplane_engine.languages.bpmn.times import (
+    CycleOver,
+    Schedule,
+    count_used,
+    is_recent_interval,
+    next_due,
+    read_cycle,
+    respell,
+)
 from flowplane_engine.languages.feel import due_time
 
 if TYPE_CHECKING:
@@ -36,6 +44,9 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule | N
         if isinstance(value, str):
             time = respell(value)
         return Schedule(max(due_time(time, now), now), "", 0)
+    except CycleOver:
+        reason = f"all times of the cycle of {element.label} have passed: give it a later start or more repetitions"
+        raise CannotContinue(IncidentReason.EVALUATION, reason) from None
     except (ValueError, TypeError, OverflowError):
         timer = element.event.timer
         kind = element.event.timer_kind.value
@@ -60,14 +71,21 @@ def _read_cycle(element: Element, text: str, now: int) -> Schedule | None:
     return schedule
 
 
-def find_repetition(timer: Timer, now: int) -> int:
-    """Return when a timer that fires now is due again, or 0."""
-    if not timer.repetitions:
-        return 0
+def find_repetition(timer: Timer, now: int) -> TimerRepeated | None:
+    """Return how a timer that fires now repeats, if it does."""
+    left = timer.repetitions
+    if not left:
+        return None
     try:
-        return next_due(timer.interval, timer.due or now, now)
-    except CycleEnded:
-        return 0
+        due = next_due(timer.interval, timer.due or now, now)
+    except (ValueError, OverflowError):
+        # The cycle has ended with its last year, or with the calendar.
+        return None
+    if left > 0:
+        left -= count_used(timer.interval, timer.due or now, now)
+        if left < 0:
+            return None
+    return TimerRepeated(timer.key, due, left)
 
 
 def format_of_interval(interval: str) -> int:

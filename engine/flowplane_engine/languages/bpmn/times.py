@@ -7,6 +7,7 @@ from decimal import Decimal
 from typing import Final, NamedTuple
 
 from flowplane_engine.languages.bpmn.cron import has_years, is_cron, is_extended, next_occurrence, respell_quartz
+from flowplane_engine.languages.bpmn.fixed_cycles import find_occurrence, is_fixed, write_cycle
 from flowplane_engine.languages.feel import due_time, parse_temporal
 from flowplane_engine.languages.feel.days import DAY, MILLISECOND, add_months, day_of, offset_at
 from flowplane_engine.languages.feel.temporal import DateTime
@@ -26,8 +27,12 @@ _INTERVAL: Final = re.compile(r"P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)W)?(?:(\d+)D)?(T.
 _SECONDS: Final = {"H": 3600, "M": 60, "S": 1}
 
 
+class CycleOver(ValueError):
+    """All times of a cycle with a start have passed."""
+
+
 class Schedule(NamedTuple):
-    """The first time that a timer is due, and how it repeats. In a named zone, `interval` begins with the start."""
+    """The first time that a timer is due, and how it repeats. `interval` may begin with the cycle's start."""
 
     due: int
     interval: str
@@ -63,24 +68,45 @@ def read_cycle(text: str, now: int, *, is_camunda7: bool = False) -> Schedule:
         raise ValueError(text)
     start, interval = found["start"], found["interval"]
     first = next_due(interval, now, now)
+    repetitions = int(found["times"]) - 1 if found["times"] else FOREVER
+    if start and "/" in start:
+        start = _WITHOUT_OFFSET.sub(r"\1@\2", start)
+        interval = f"{start}/{interval}"
+        if is_camunda7 and due_time(start, now) < now:
+            return Schedule(_next_in_zone(interval, now), interval, repetitions)
+    elif is_camunda7:
+        if start:
+            first, number = find_occurrence(write_cycle(due_time(start, now), interval), now - 1)
+            if found["times"]:
+                # Camunda 7 counts the intervals after the start, including those that have passed.
+                repetitions = int(found["times"]) - number
+                if repetitions < 0:
+                    raise CycleOver(text)
+        return Schedule(first, write_cycle(first, interval), repetitions)
     if start:
-        if "/" in start:
-            start = _WITHOUT_OFFSET.sub(r"\1@\2", start)
-            interval = f"{start}/{interval}"
         first = max(due_time(start, now), now)
-    return Schedule(first, interval, int(found["times"]) - 1 if found["times"] else FOREVER)
+    return Schedule(first, interval, repetitions)
 
 
 def next_due(interval: str, previous: int, now: int) -> int:
     """Return the next due time of a repeating timer, skipping any that were missed during downtime."""
     if is_cron(interval):
         return next_occurrence(interval, max(previous, now))
+    if is_fixed(interval):
+        return find_occurrence(interval, max(previous, now)).due
     if "/" in interval:
         return _next_in_zone(interval, max(previous, now))
     due = due_time(interval, previous)
     if due <= previous:
         raise ValueError(f"an interval must be positive: {interval}")
     return due if due > now else due_time(interval, now)
+
+
+def count_used(interval: str, previous: int, now: int) -> int:
+    """Count the repetitions that a timer uses up by firing. In Camunda 7, that includes the missed ones."""
+    if not is_fixed(interval) or now <= previous:
+        return 1
+    return 1 + find_occurrence(interval, now).number - find_occurrence(interval, previous).number
 
 
 def _next_in_zone(cycle: str, after: int) -> int:

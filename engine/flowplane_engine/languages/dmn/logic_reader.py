@@ -190,6 +190,11 @@ class LogicReader:
         variable = ""
         if self.file.is_camunda7:
             variable = read_setting(column, "inputVariable") or "cellInput"
+            if expression.text == EMPTY_CELL:
+                # Camunda 7 then tests the variable of that name, and ignores the column's type.
+                expression = self._compile(f"=`{variable}`", "an input variable")
+                label = label or variable
+                type_ref = ""
         return Input(
             document.attribute(column, "id"), label or expression.text.removeprefix("="), expression, type_ref, variable
         )

@@ -49,12 +49,12 @@ class _Topic(Body):
     include_extension_properties: bool = False
     # No task has a tenant, so this holds for all.
     without_tenant_id: bool = False
-    business_key: str = ""
-    process_definition_id: str = ""
+    business_key: str | None = None
+    process_definition_id: str | None = None
     process_definition_id_in: list[str] = []
-    process_definition_key: str = ""
+    process_definition_key: str | None = None
     process_definition_key_in: list[str] = []
-    process_definition_version_tag: str = ""
+    process_definition_version_tag: str | None = None
     process_variables: dict[str, str | int | float | bool | None] = {}
 
     def list_filters(self) -> Json:
@@ -67,7 +67,8 @@ class _Topic(Body):
             "processDefinitionVersionTag": self.process_definition_version_tag,
             "anyProcessVariable": self.process_variables,
         }
-        return {name: value for name, value in filters.items() if value}
+        # As in Camunda 7, an empty text is a value to match, whereas an empty list is no filter.
+        return {name: value for name, value in filters.items() if value not in (None, [], {})}
 
 
 class _Order(Body):

@@ -2,6 +2,7 @@ import pytest
 from tests.node.camunda7.client import Api, new_name
 from tests.node.gateway.tokens import AUDIENCE, Issuer, make_key
 from tests.node.process import NodeProcess
+from tests.servers.camunda7 import running_camunda7
 
 
 @pytest.fixture(scope="package")
@@ -25,3 +26,12 @@ def ours(node, issuer):
 @pytest.fixture
 def name():
     return new_name()
+
+
+@pytest.fixture(scope="module", params=["ours", pytest.param("camunda7", marks=pytest.mark.servers)])
+def api(request):
+    if request.param == "ours":
+        yield request.getfixturevalue("ours")
+    else:
+        with running_camunda7() as client, Api(client.base_url.port) as api:
+            yield api

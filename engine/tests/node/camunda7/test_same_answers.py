@@ -1,13 +1,11 @@
 """What /engine-rest has in common with Camunda 7.24.0. In the suite `servers`, it must pass these tests too."""
 
-import pytest
 from tests.node.camunda7.client import (
     CATCH_ERROR,
     EACH_TYPE,
     MESSAGE,
     RECEIVE,
     REVIEW,
-    Api,
     external,
     model,
     step,
@@ -15,7 +13,6 @@ from tests.node.camunda7.client import (
     values,
 )
 from tests.node.cluster.client import wait_until
-from tests.servers.camunda7 import running_camunda7
 
 DECISION = """<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="{0}-file" name="File"
     namespace="http://camunda.org/schema/1.0/dmn">
@@ -25,15 +22,6 @@ DECISION = """<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" 
     <rule id="a"><inputEntry id="a1"><text>&gt; 10</text></inputEntry>
     <outputEntry id="a2"><text>5</text></outputEntry></rule>
     </decisionTable></decision></definitions>"""
-
-
-@pytest.fixture(scope="module", params=["ours", pytest.param("camunda7", marks=pytest.mark.servers)])
-def api(request):
-    if request.param == "ours":
-        yield request.getfixturevalue("ours")
-    else:
-        with running_camunda7() as client, Api(client.base_url.port) as api:
-            yield api
 
 
 def instances_of(items):

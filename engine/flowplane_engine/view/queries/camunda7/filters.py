@@ -65,6 +65,17 @@ def among(member: ResultMember, operator: str = "$in") -> FieldFilter:
     return compile_list
 
 
+def not_empty(test: FieldFilter) -> FieldFilter:
+    """Return a filter that refuses an empty list, as Camunda 7 does for a few."""
+
+    def compile_list(given: Any, values: Bindings) -> str:
+        if given in ([], ""):
+            raise ValueError("at least one value")
+        return test(given, values)
+
+    return compile_list
+
+
 def like(member: ResultMember) -> FieldFilter:
     """Return the filter for a pattern with SQL's wildcards."""
     test = with_operator(member, "$like")

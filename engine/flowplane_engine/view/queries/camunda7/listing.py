@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 _MAX_BYTES: Final = 16 * 1024 * 1024
 _MAX_ORDERS: Final = 10
+# The ends of the names of the filters that Camunda 7 ignores when their list is empty.
+_OPTIONAL_LISTS: Final = ("In", "variables", "Variables", "Values")
 
 
 @dataclass(frozen=True)
@@ -174,9 +176,7 @@ def _count_items(listing: Listing, request: ViewRequest) -> Json:
 def _read_query(listing: Listing, request: ViewRequest) -> Json:
     query = {}
     for name, given in request.read_body(dict[str, Any]).items():
-        # Clients send the filters that their users have not set. An empty list of ids must not select everything.
-        is_empty = given == [] and not (name.endswith("Ids") and name in listing.filters)
-        if given is not None and not is_empty and (given is not False or name in listing.filters):
+        if not _is_unset(listing, name, given):
             query[name] = given
     for name, texts in request.parameters.items():
         if name in query:
@@ -185,6 +185,13 @@ def _read_query(listing: Listing, request: ViewRequest) -> Json:
             query[name] = texts[0] if len(texts) == 1 else texts
     listing.prepare(query)
     return query
+
+
+def _is_unset(listing: Listing, name: str, given: object) -> bool:
+    """Clients send the filters that their users have not set. An empty list of ids or groups is no such filter."""
+    if name not in listing.filters:
+        return given is None or given is False or given == []
+    return given is None or (given == [] and name.endswith(_OPTIONAL_LISTS))
 
 
 def _take_count(query: Json, name: str, default: int) -> int:

@@ -14,6 +14,7 @@ from flowplane_engine.view.queries.camunda7.filters import (
     equal,
     inside,
     like,
+    not_empty,
     of_variables,
     only,
     with_operator,
@@ -46,7 +47,7 @@ _FOR_USER: Final = _LISTED.format("= 'candidateUser'")
 _NAME: Final = column("+o.name")
 _BY_CANDIDATE: Final = {
     "candidateGroup": inside(_IN_GROUP, equal(_NAME)),
-    "candidateGroups": inside(_IN_GROUP, among(_NAME)),
+    "candidateGroups": inside(_IN_GROUP, not_empty(among(_NAME))),
     "candidateGroupLike": inside(_IN_GROUP, like(_NAME)),
     "candidateUser": inside(_FOR_USER, equal(_NAME)),
 }
