@@ -1,8 +1,8 @@
 """The engine: commands read the state and emit events. No I/O, no clock, no randomness.
 
 The node calls `set_time` before a command, writes the resulting events to the log, and only then responds.
-A command that is rejected has changed nothing. Any other exception may have left half of a command's events: then the
-node drops the engine and reads the log again. That is needless if the step or command has changed nothing yet.
+A command that is rejected has changed nothing. After any other exception, the node calls `roll_back`. Only if that
+fails does it drop the engine and read the log again.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from flowplane_engine.core.commands.deletions import adopt_deletion, delete_reso
 from flowplane_engine.core.commands.deployments import CheckedFiles, Deployed, DeploymentPlan, Deployments, Model
 from flowplane_engine.core.commands.due_items import DueItemFailed, DueItems
 from flowplane_engine.core.commands.external_tasks import ExternalWork, work_on_external_task
+from flowplane_engine.core.commands.failed_requests import fail_subscription, report_failed_request
 from flowplane_engine.core.commands.incidents import resolve_incident
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import (
@@ -39,6 +40,7 @@ from flowplane_engine.core.flow.command_limits import (
 from flowplane_engine.core.flow.evaluations import record_evaluation
 from flowplane_engine.core.flow.job_limits import JobLimits
 from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult, PendingChange
+from flowplane_engine.core.flow.savepoints import Savepoint, contain_run, take_savepoint
 from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
 from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.host import Host, StaticHost
@@ -160,13 +162,20 @@ class Engine:
         self._catcher.turns.restart()
         self._catcher.retention.restart()
 
-    def contain_failures(self, report: Callable[[Exception], None]) -> None:
-        """From now on, a step that fails unexpectedly before it changes anything is reported and gets an incident."""
+    def contain_failures(self, report: Callable[[Exception, str], None]) -> None:
+        """From now on, work that fails unexpectedly is rolled back. `report` gets the error and the kind of work."""
         self._tokens.report_failure = report
 
-    def is_unchanged(self, events: int, loaded_pages: int) -> bool:
-        """Return whether a failed command has left nothing behind, given these two counts from before it."""
-        return self._tokens.count_changes() == events + loaded_pages and not self._tokens.steps
+    def take_savepoint(self) -> Savepoint:
+        """Return the point between two commands to which `roll_back` returns."""
+        return take_savepoint(self._tokens)
+
+    def roll_back(self, error: Exception, savepoint: Savepoint, command: str) -> bool:
+        """Take back a command that has failed, and report it. Return False if the log must be read again."""
+        # These roll back item by item, so an error that leaves them is beyond that.
+        if command == self.process_due.__name__ or isinstance(error, ReceiptFailed):
+            return False
+        return contain_run(self._tokens, error, savepoint, command)
 
     def set_tracer(self, tracer: Tracer | None) -> None:
         """Trace the instances that start from now on, or none."""
@@ -176,6 +185,7 @@ class Engine:
         """Return and clear the events emitted since the last call."""
         events = self._tokens.events
         self._tokens.events = []
+        self._tokens.undo_log.commit()
         return events
 
     def take_finished(self) -> list[FinishedInstance]:
@@ -226,7 +236,7 @@ class Engine:
         One call does a limited amount of work, so call again while `next_due` is in the past.
 
         Raises:
-            DueItemFailed: an item failed partway.
+            DueItemFailed: an item failed partway, and could not be rolled back.
         """
         if self._tokens.budgets.memory_limits.refusal:
             # No instance starts during a shortage, so keys that fill the disk would stay for ever.
@@ -249,7 +259,7 @@ class Engine:
         One call does a limited amount of work; `state.received` tells how far it got.
 
         Raises:
-            ReceiptFailed: a request failed partway.
+            ReceiptFailed: a request failed partway, and could not be rolled back.
         """
         may_go_on = start_slice(self._tokens)
         for number, request in numbered:
@@ -262,10 +272,19 @@ class Engine:
                     return
                 try:
                     self._tokens.emit(RequestReceived(sender, number))
-                    self._fulfil(sender, request)
-                    self._execution.run()
+                    self._fulfil_or_report(sender, request)
                 except Exception as error:
                     raise ReceiptFailed(sender, number) from error
+
+    def _fulfil_or_report(self, sender: int, request: requests.PartitionRequest) -> None:
+        savepoint = take_savepoint(self._tokens)
+        try:
+            self._fulfil(sender, request)
+            self._execution.run()
+        except Exception as error:
+            if not contain_run(self._tokens, error, savepoint, "request"):
+                raise
+            report_failed_request(self._tokens, sender, request)
 
     def recover(self, sender: int, number: int, repeated: Iterable[requests.PartitionRequest]) -> None:
         """Do these requests in place of the lost ones up to a number (`core.commands.recovery`)."""
@@ -293,6 +312,8 @@ class Engine:
                 self._messages.subscribe(request)
             case requests.Unsubscribe():
                 self._messages.unsubscribe(request.key, request.name, request.correlation_key)
+            case requests.FailSubscription():
+                fail_subscription(self._tokens, request.key)
             case requests.DeliverMessage():
                 self._messages.take_delivery(request)
             case requests.ReturnMessage():

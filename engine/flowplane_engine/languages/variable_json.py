@@ -6,7 +6,7 @@ would cost as much as writing the list.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgspec
 
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 NO_VARIABLES: Final = b"{}"
 LARGE_JSON_BYTES: Final = 1000
+# The earlier values of the variables that a patch has written. A new variable has None.
+Overwritten: TypeAlias = dict[str, msgspec.Raw | None]
 
 # Only the top level is read: the values stay bytes.
 split = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
@@ -51,12 +53,14 @@ def measure_growth(fields: Mapping[str, msgspec.Raw], patch: Mapping[str, msgspe
 class OpenVariables:
     """A scope's variables, taken apart by name. `bytes` and `len` give the same as the text would after `merge`."""
 
-    __slots__ = ("_changed", "_size", "_unchanged", "_values", "fields")
+    __slots__ = ("_changed", "_next_patch", "_size", "_unchanged", "_values", "fields")
 
     def __init__(self, variables: bytes) -> None:
         self.fields = split(variables)
         self._unchanged = variables
         self._size = len(variables)
+        # The patch that `save` has taken apart, so that `write` need not read it again.
+        self._next_patch: tuple[bytes, dict[str, msgspec.Raw]] | None = None
         self._values: dict[str, Any] | None = None
         self._changed: dict[str, msgspec.Raw] = {}
 
@@ -68,8 +72,11 @@ class OpenVariables:
 
     def write(self, patch: bytes) -> None:
         """Add or replace variables."""
+        known = self._next_patch
+        self._next_patch = None
+        parts = known[1] if known is not None and known[0] is patch else split(patch)
         # Without copies, one small value would keep the whole text that it came in.
-        new = {name: value.copy() for name, value in split(patch).items()}
+        new = {name: value.copy() for name, value in parts.items()}
         if self._unchanged or not self.fields:
             self.fields = {name: value.copy() for name, value in (self.fields | new).items()}
             self._unchanged = b""
@@ -79,6 +86,21 @@ class OpenVariables:
             self.fields.update(new)
         if self._values is not None:
             self._changed.update(new)
+
+    def save(self, patch: bytes) -> bytes | Overwritten:
+        """Return what undoes a patch: the whole text if that is at hand, or else the values for `restore`."""
+        if self._unchanged:
+            return self._unchanged
+        parts = split(patch)
+        self._next_patch = patch, parts
+        return {name: self.fields.get(name) for name in parts}
+
+    def restore(self, saved: Overwritten) -> None:
+        """Undo a patch."""
+        self.write(join({name: value for name, value in saved.items() if value is not None}))
+        added = {name: self.fields.pop(name) for name, value in saved.items() if value is None and name in self.fields}
+        self._size -= measure_growth({}, added)
+        self.forget_values()
 
     def decode(self) -> tuple[dict[str, Any], int]:
         """Return the values, which must not be changed, and how many bytes had to be read for that."""

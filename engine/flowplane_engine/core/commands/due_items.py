@@ -5,11 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.attachments import delete_due
-from flowplane_engine.core.execution.execution import UNEXPECTED_FAILURE
+from flowplane_engine.core.commands.failed_requests import fail_subscription
 from flowplane_engine.core.flow.command_limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
+from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE, block_receiver, contain_run, take_savepoint
 from flowplane_engine.core.records.events import (
     ConditionScheduled,
     IncidentReason,
+    JobFailed,
     JobReleased,
     Step,
     TimerRepeated,
@@ -152,6 +154,7 @@ class DueItems:
             self._retention.work(processed_until)
 
     def _run(self, due: int, key: int, *, is_hold: bool = False) -> None:
+        savepoint = take_savepoint(self._tokens)
         try:
             if is_hold:
                 self._continue_hold(key)
@@ -163,7 +166,9 @@ class DueItems:
                 self._process_item(key, due)
             self._execution.run(is_due=True)
         except Exception as error:
-            raise DueItemFailed(key) from error
+            if not contain_run(self._tokens, error, savepoint, "due_item"):
+                raise DueItemFailed(key) from error
+            self.set_aside(key)
 
     def _continue_hold(self, key: int) -> None:
         if not self._state.holds[key].due:
@@ -175,7 +180,9 @@ class DueItems:
 
     def _process_item(self, key: int, due: int) -> None:
         if key in self._state.messages:
-            self._messages.expire(self._state.messages[key])
+            # The entry may be that of a wait which was rolled back, and whose key the message has now.
+            if self._state.messages[key].expires_at <= self._state.now:
+                self._messages.expire(self._state.messages[key])
             return
         wait = self._state.waits.get(key)
         if wait is not None and wait.due == due and key not in self._state.holds:
@@ -229,11 +236,9 @@ class DueItems:
         """Turn an item that always fails into an incident."""
         if key == _SIGNAL_KEY and self._state.signals:
             for receiver in self._catcher.take_receivers():
-                reason = f"The engine failed unexpectedly at the signal {receiver.name!r}. Send it again."
-                self._tokens.raise_incident(
-                    receiver.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, receiver.key
-                )
-        # Another partition's instance gets no incident, as for a request that is skipped.
+                block_receiver(self._tokens, receiver)
+        if key in self._state.backlogs:
+            fail_subscription(self._tokens, key)
         self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)
         self._arrivals.set_aside(key)
@@ -248,4 +253,7 @@ class DueItems:
                 self._tokens.emit(ConditionScheduled(key, 0))
                 self._conditions.block(wait, IncidentReason.INTERNAL, UNEXPECTED_FAILURE)
             case MessageSubscription() | SignalSubscription():
-                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, UNEXPECTED_FAILURE, Step.CONTINUE, key)
+                block_receiver(self._tokens, wait)
+            case Job():
+                self._tokens.emit(JobFailed(key, 0, 0, UNEXPECTED_FAILURE))
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, UNEXPECTED_FAILURE, Step.BEGIN, key)

@@ -1,7 +1,7 @@
 """Executes elements step by step until every token is waiting or consumed.
 
 A step evaluates everything before it emits events. A step that fails has therefore changed nothing. It becomes an
-incident and is retried once that is resolved.
+incident and is retried once that is resolved. So does a step that a defect ends partway, after its rollback.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from flowplane_engine.core.flow.command_limits import (
 from flowplane_engine.core.flow.joins import finish_complete_join
 from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
 from flowplane_engine.core.flow.mappings import apply_mappings, read_job_priority, read_job_type, read_retries
+from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE, contain, take_savepoint
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.budgets import StepHeld
 from flowplane_engine.core.records.events import (
@@ -32,6 +33,7 @@ from flowplane_engine.core.records.events import (
     Step,
     StepPostponed,
 )
+from flowplane_engine.core.state.undo.instances import plan_kept_order
 from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tasks.listeners import end_start_listeners, is_entered_from_within, reset_start, take_step
 from flowplane_engine.core.tasks.task_listeners import plan_creation
@@ -42,7 +44,6 @@ from flowplane_engine.core.waits.held_arrivals import CHECKS_AT_ONCE, HeldArriva
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, decode_json, encode_json
-from flowplane_engine.languages.feel.errors import MACHINE_ERRORS
 from flowplane_engine.languages.variable_json import NO_VARIABLES, merge
 
 if TYPE_CHECKING:
@@ -60,7 +61,6 @@ if TYPE_CHECKING:
     # The state changes of a step, run after everything is evaluated.
     Action: TypeAlias = Callable[[], None]
 
-UNEXPECTED_FAILURE = "The engine failed unexpectedly at this element. Resolve the incident to retry."
 # In Python 3.11, reading an enum's member costs as much as a call.
 _BEGIN = Step.BEGIN
 _FINISH = Step.FINISH
@@ -184,7 +184,7 @@ class Execution:
             self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
-        changes = self._tokens.count_changes()
+        savepoint = take_savepoint(self._tokens)
         try:
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return
@@ -203,10 +203,9 @@ class Execution:
         except StepHeld:
             self._postpone(instance, step)
         except Exception as error:
-            report = self._tokens.report_failure
-            if report is None or isinstance(error, MACHINE_ERRORS) or self._tokens.count_changes() != changes:
+            if not contain(self._tokens, error, savepoint, "step"):
                 raise
-            report(error)
+            self._effort = self._tokens.count_effort()
             self._block(instance, step, IncidentReason.INTERNAL, UNEXPECTED_FAILURE)
 
     def _block(self, instance: ElementInstance, step: Step, reason: IncidentReason, message: str) -> None:
@@ -397,6 +396,7 @@ class Execution:
     def _reactivate(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
         """Reactivate the completed activities of `scopes` in `instance`, with their variables, for compensation."""
         for scope in scopes:
+            self._tokens.undo_log.entries.append(plan_kept_order(scope))
             for kept in list(scope.kept.values()):
                 if activity_id in ("", kept.element.id):
                     self._tokens.emit(CompensationStarted(kept.key, scope.key, instance.key))

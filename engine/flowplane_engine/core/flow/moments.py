@@ -98,6 +98,12 @@ class Moments(dict[int, Moment]):
             self._backdated.clear()
         self.clear()
 
+    def forget_after(self, last_key: int) -> None:
+        """Forget the trees and timers with later keys, which were rolled back."""
+        self._backdated = [(timer, delay) for timer, delay in self._backdated if timer.key <= last_key]
+        for key in [key for key in self if key > last_key]:
+            del self[key]
+
     def _would_spin(self, timer: Timer, delay: int) -> bool:
         moment = self.get(timer.owner.root.key)
         return moment is not None and moment.is_of_timer and 0 < _MAX_MISSED_ROUNDS * (timer.due - moment.time) < delay

@@ -38,6 +38,8 @@ from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import Unsubscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
+from flowplane_engine.core.state.undo.entries import call
+from flowplane_engine.core.state.undo.log import PLANS, UndoLog
 from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.juel_host import JuelHost
@@ -97,7 +99,8 @@ class Tokens:
         self.host: Host = StaticHost()
         self.cells = CellFacts()
         self.tracer: Tracer | None = None
-        self.report_failure: Callable[[Exception], None] | None = None
+        self.report_failure: Callable[[Exception, str], None] | None = None
+        self.undo_log = UndoLog(state)
         self.events: list[Event] = []
         self.finished: list[FinishedInstance] = []
         self.steps: deque[tuple[ElementInstance, Step]] = deque()
@@ -124,13 +127,25 @@ class Tokens:
 
     def emit(self, event: Event) -> None:
         """Emit an event and apply it."""
-        # The event is listed first, so that `count_changes` includes one that fails halfway.
+        kind = type(event)
+        state = self.state
+        self.undo_log.entries.append(PLANS[kind](state, event))
         self.events.append(event)
-        self.state.appliers[type(event)](event)
+        state.appliers[kind](event)
 
-    def count_changes(self) -> int:
-        """Return a number that rises during a command whenever the state in memory begins to change."""
-        return len(self.events) + self.state.pages.loaded_pages
+    def on_rollback(self, undo: Callable[..., object], *arguments: object) -> None:
+        """Say what takes back a change that only the leader's memory has, and no event."""
+        self.undo_log.entries.append((call, undo, *arguments))
+
+    def end_change(self, instance: ElementInstance, rejection: CommandRejected | None = None) -> None:
+        """Notify the client that waits for a user task's listeners, if there is one."""
+        if change := self.pending_changes.pop(instance.key, None):
+            self.on_rollback(self._reopen_change, instance, change)
+            change.end(rejection)
+
+    def _reopen_change(self, instance: ElementInstance, change: PendingChange) -> None:
+        change.is_over = False
+        self.pending_changes[instance.key] = change
 
     def send(self, receiver: int, request: PartitionRequest) -> None:
         """Ask something of another partition, or of all others if there are any."""
@@ -328,6 +343,7 @@ class Tokens:
         process.
         """
         if left.process_instance is root and left.element is root.element.process.by_id.get(left.element.id):
+            self.on_rollback(setattr, self, "ending", list(self.ending))
             self.ending.append(root)
 
     def terminate_ending(self) -> None:
@@ -363,8 +379,9 @@ class Tokens:
         """
         if instance.is_cancelled:
             return True
-        if instance.listening is not None and (change := self.pending_changes.pop(instance.key, None)):
-            change.end(CommandRejected(RejectionCode.NOT_FOUND, "The user task was cancelled while its listeners ran."))
+        if instance.listening is not None:
+            reason = "The user task was cancelled while its listeners ran."
+            self.end_change(instance, CommandRejected(RejectionCode.NOT_FOUND, reason))
         task = find_task(instance)
         if task is None:
             event = ListenerEvent.CANCEL

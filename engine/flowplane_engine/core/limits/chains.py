@@ -100,10 +100,7 @@ class Chains:
         resumed = self._resumed
         put_off = self._put_off
         has_thrown = self._has_thrown
-        self.current = None
-        self._resumed = None
-        self._put_off = {}
-        self._has_thrown = False
+        self.abandon_run()
         if not put_off:
             return
         if resumed or count.signals:
@@ -131,6 +128,13 @@ class Chains:
         if resumed is not None and done > self._find_budget(count) and resumed.root.key in self._state.instances:
             excess = f"has done more than {self._find_budget(count):,} steps without waiting for anything"
             self._budgets.stop(resumed, excess, "Look for a loop that never ends.")
+
+    def abandon_run(self) -> None:
+        """Forget the present run."""
+        self.current = None
+        self._resumed = None
+        self._put_off = {}
+        self._has_thrown = False
 
     def forget(self, root: ElementInstance) -> None:
         """Let a tree count from zero."""

@@ -69,6 +69,7 @@ class Pages:
 
     Attributes:
         loaded_bytes, loaded_pages: the size in memory and the number of all pages that were loaded so far.
+        is_intact: false after a failure has left a page neither on disk nor in memory.
         pinned: the trees that stay in memory while a snapshot is loaded.
     """
 
@@ -78,6 +79,7 @@ class Pages:
         self.totals = Totals()
         self.loaded_bytes = self.loaded_pages = 0
         self.is_from_checkpoint = False
+        self.is_intact = True
         self.pinned: set[int] = set()
         self._state = state
         # Caches the earliest due entry of each group of waits.
@@ -281,6 +283,7 @@ class Pages:
             return
         page = page_rows.decode_page(self.store.read(key))
         entries, tallies = page_rows.describe(page, state.processes.read_id)
+        self.is_intact = False
         self.store.delete(key, entries)
         self.loaded_pages += 1
         page.adjust_times(self.totals.shift)
@@ -298,6 +301,7 @@ class Pages:
         for subscription in page.remote_subscriptions:
             state.remote_subscriptions.add(subscription)
         self._tally(tallies, -1)
+        self.is_intact = True
 
     # Reading without loading ------------------------------------------------------------------------------------------
 

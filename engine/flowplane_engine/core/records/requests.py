@@ -237,11 +237,18 @@ class TellOldest(_Request, tag=20):
     time: int
 
 
+class FailSubscription(_Request, tag=35):
+    """The sender has failed unexpectedly at a `Subscribe`, so the subscription gets an incident. It needs format 7."""
+
+    key: int
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
     | Subscribe
     | Unsubscribe
+    | FailSubscription
     | DeliverMessage
     | ReturnMessage
     | DeliverSignal

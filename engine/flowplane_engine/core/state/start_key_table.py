@@ -89,6 +89,19 @@ class StartKeyTable:
         self._shards.setdefault(find_shard(fingerprint), bytearray()).extend(RECORD.pack(fingerprint, *start, hour))
         self.memory_bytes += RECORD.size
 
+    def discard(self, fingerprint: bytes, instance_key: int) -> None:
+        """Forget the newest start, which was rolled back. Its record may not have been added yet."""
+        records = self._shards.get(find_shard(fingerprint))
+        if not records:
+            return
+        _, last_key, _, hour = RECORD.unpack(records[-RECORD.size :])
+        if last_key == instance_key:
+            del records[-RECORD.size :]
+            self.memory_bytes -= RECORD.size
+            self._counts[hour] -= 1
+            if not self._counts[hour]:
+                del self._counts[hour]
+
     def expire(self, now: int) -> None:
         """Forget the keys that no longer count. `page_out` frees their disk space later."""
         if not self.has_expired(now):

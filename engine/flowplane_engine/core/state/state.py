@@ -410,7 +410,7 @@ class State:
         instance = self.instances.pop(event.key)
         for wait in instance.waits:
             del self.waits[wait.key]
-            self._remove_from_index(wait)
+            self.remove_from_index(wait)
         instance.waits = ()
         if not isinstance(instance.stored_variables, bytes):
             self.open_scopes.close(instance)
@@ -520,9 +520,10 @@ class State:
             if type(wait) is Incident and isinstance(blocked := self.waits.get(wait.wait_key), MessageSubscription):
                 # The subscription begins anew, and must not continue from the time before its incident.
                 blocked.opened_at = 0
-        self._remove_from_index(wait)
+        self.remove_from_index(wait)
 
-    def _remove_from_index(self, wait: Wait) -> None:
+    def remove_from_index(self, wait: Wait) -> None:
+        """Forget a wait that has left `waits`."""
         wait.owner.root.tree_size -= wait.size
         # Most waits are jobs, and matching a class is slow.
         if type(wait) is Job:
@@ -927,7 +928,7 @@ class State:
             del self.instances[instance.key]
             for wait in instance.waits:
                 del self.waits[wait.key]
-                self._remove_from_index(wait)
+                self.remove_from_index(wait)
             if not isinstance(instance.stored_variables, bytes):
                 self.open_scopes.close(instance)
             if instance.rare_fields and instance.correlation_key:

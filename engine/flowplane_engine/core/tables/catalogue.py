@@ -41,6 +41,14 @@ class VersionCatalogue:
             if (keys := self._keys[kind, model_id]).get(version) == key:
                 del keys[version]
 
+    def take_back(self, key: int) -> None:
+        """Forget the newest key, whose deployment has failed. Its numbers are used again."""
+        if key in self.deployed:
+            self.delete(key)
+        for kind, model_id, version in self.deleted.pop(key, ()):
+            if self._highest[kind, model_id] == version:
+                self._highest[kind, model_id] = version - 1
+
     def has_had(self, key: int) -> bool:
         """Return whether a key was ever added."""
         return key in self.deployed or key in self.deleted

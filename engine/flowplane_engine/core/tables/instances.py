@@ -195,6 +195,24 @@ class ElementInstance:
         if self.child_count > FEW_CHILDREN and (groups := self.child_index) is not None:
             groups.setdefault(child.element, OrderedDict())[child.key] = child
 
+    def insert_child(self, child: ElementInstance, previous: ElementInstance | None) -> None:
+        """Put a removed child back after a sibling, or at the front."""
+        if previous is None:
+            following = self.first_child
+            self.first_child = child
+        else:
+            following = previous.next_sibling
+            previous.next_sibling = child
+        if following is None:
+            self.last_child = child
+        else:
+            following.previous_sibling = child
+        child.previous_sibling = previous
+        child.next_sibling = following
+        self.child_count += 1
+        self.child_index = None
+        self.open_joins = None
+
     def remove_child(self, child: ElementInstance) -> None:
         """Remove a child."""
         previous = child.previous_sibling

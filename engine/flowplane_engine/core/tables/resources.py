@@ -44,9 +44,9 @@ class Resources:
         """Add a version, which is the latest one."""
         self.by_key[resource.key] = resource
         if isinstance(resource, AddForm):
+            self.tags[resource.key] = {resource.form_id: read_form_tag(resource.content)}
             self.forms[str(resource.key)] = self.latest_forms[resource.form_id] = resource
             self._catalogue.add(resource.key, [(ResourceKind.FORM, resource.form_id, resource.version)])
-            self.tags[resource.key] = {resource.form_id: read_form_tag(resource.content)}
             return
         file = self._compile(resource.key)
         self.latest_files[file.id] = file
@@ -78,6 +78,14 @@ class Resources:
                 self.latest_decisions[decision_id] = self.read_decision(latest, decision_id)
             else:
                 del self.latest_decisions[decision_id]
+
+    def take_back(self, key: int) -> None:
+        """Remove the newest version, whose deployment has failed, perhaps because its file could not be read."""
+        if key in self._catalogue.deployed:
+            self._catalogue.delete(key)
+            self.remove(key)
+            self._catalogue.take_back(key)
+        self.by_key.pop(key, None)
 
     def read_decision(self, file_key: int, decision_id: str) -> Decision:
         """Return a decision of a file."""

@@ -125,13 +125,13 @@ def complete_task_listener(tokens: Tokens, job: Job, variables: bytes, result: J
     reason = shorten(result.denied_reason, _MAX_REASON_LENGTH)
     tokens.emit(JobDenied(job.key, reason))
     tokens.emit(ListeningChanged(instance.key, None))
-    if change := tokens.pending_changes.pop(instance.key, None):
+    if instance.key in tokens.pending_changes:
         denial = f"The {_DENIABLE[listening.event]} of the user task {_task_of(instance).key} was denied by a listener"
         if reason:
             denial += f": {reason}"
         else:
             denial += "."
-        change.end(CommandRejected(RejectionCode.INVALID_STATE, denial))
+        tokens.end_change(instance, CommandRejected(RejectionCode.INVALID_STATE, denial))
 
 
 def _check_result(listening: Listening, result: JobResult) -> None:
@@ -171,8 +171,7 @@ def apply_change(tokens: Tokens, instance: ElementInstance, listening: Listening
         tokens.write(instance.key, listening.variables, FROM_CLIENT)
     else:
         tokens.distribute(instance, listening.variables, FROM_CLIENT)
-    if change := tokens.pending_changes.pop(instance.key, None):
-        change.end()
+    tokens.end_change(instance)
 
 
 def _task_of(instance: ElementInstance) -> Job:

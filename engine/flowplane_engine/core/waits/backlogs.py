@@ -71,6 +71,7 @@ class Backlogs:
                 receiver = partition_of_key(key)
                 if outbox := self._state.outboxes.get(receiver):
                     self._sent[receiver] = outbox.sent + len(messages)
+                    tokens.on_rollback(self._sent.pop, receiver, 0)
                 return messages
             # A node of an earlier release could not read `BacklogPostponed`, so the next portion follows at once.
             portion = Portion()

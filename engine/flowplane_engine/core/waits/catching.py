@@ -18,6 +18,7 @@ from flowplane_engine.core.flow.command_limits import (
 )
 from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
 from flowplane_engine.core.flow.moments import Moment
+from flowplane_engine.core.flow.savepoints import block_receiver, contain, take_savepoint
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
 from flowplane_engine.core.partitioning import ALL_OTHERS
@@ -420,7 +421,13 @@ class EventCatcher:
                 else:
                     continue
                 self._tokens.chains.note_receiver(receiver, signal)
-                self.receive(subscription, signal.variables)
+                savepoint = take_savepoint(self._tokens)
+                try:
+                    self.receive(subscription, signal.variables)
+                except Exception as error:
+                    if not contain(self._tokens, error, savepoint, "signal"):
+                        raise
+                    block_receiver(self._tokens, subscription)
 
     def check_room(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> bool:
         """Return whether an event's variables fit in the receiver. Create an incident if they do not."""

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.command_limits import MAX_START_EFFORT, find_excess
+from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE, contain, take_savepoint
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.flow.variable_changes import select_names
 from flowplane_engine.core.records.events import ConditionScheduled, IncidentReason, Step, WaitEnded
@@ -64,6 +65,15 @@ class Conditions:
 
     def check(self, subscription: ConditionSubscription) -> None:
         """Trigger a subscription's event if its condition holds."""
+        savepoint = take_savepoint(self._tokens)
+        try:
+            self._check(subscription)
+        except Exception as error:
+            if not contain(self._tokens, error, savepoint, "condition"):
+                raise
+            self.block(subscription, IncidentReason.INTERNAL, UNEXPECTED_FAILURE)
+
+    def _check(self, subscription: ConditionSubscription) -> None:
         tokens = self._tokens
         owner = subscription.owner
         incident = subscription.incident

@@ -42,6 +42,7 @@ class HeldArrivals:
     def continue_woken(self) -> None:
         """Check the next hold that the present command has affected. A timer only ever fires as a due item."""
         key, _ = self._turns.woken.popitem(last=False)
+        self._tokens.on_rollback(self._turns.ready.setdefault, key)
         hold = self._state.holds.get(key)
         if hold is not None and hold.due:
             self._turns.ready[key] = None

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.core.flow.command_limits import find_excess, has_room
 from flowplane_engine.core.flow.moments import Moment
+from flowplane_engine.core.flow.savepoints import block_receiver, contain, take_savepoint
 from flowplane_engine.core.flow.tracing import clean_traceparent
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, MessageReceipt
@@ -213,7 +214,7 @@ class MessageBroker:
         A message whose caller needs that answer cannot wait for its turn.
         """
         started_keys = []
-        instance_keys = []
+        instance_keys: list[int] = []
         state = self._state
         topic = (message.name, message.correlation_key)
         if state.backlogs and can_wait:
@@ -224,8 +225,8 @@ class MessageBroker:
             for subscription in subscriptions.values():
                 if subscription.key not in state.waits or self._has_missed(subscription, message.expires_at):
                     continue
-                if receivers := self._correlate(message, subscription, can_wait=can_wait):
-                    instance_keys += receivers
+                if (receivers := self._correlate(message, subscription, can_wait=can_wait)) != []:
+                    instance_keys += receivers or ()
                     break
         for process_id, remote in state.remote_subscriptions.by_process(topic).items():
             in_time = (it for it in remote.values() if not self._has_missed(it, message.expires_at))
@@ -252,7 +253,10 @@ class MessageBroker:
             # The message was returned after its expiry, and exists only during this command.
             message.received_by += (process_id,)
 
-    def _correlate(self, message: Message, subscription: MessageSubscription, *, can_wait: bool = True) -> list[int]:
+    def _correlate(
+        self, message: Message, subscription: MessageSubscription, *, can_wait: bool = True
+    ) -> list[int] | None:
+        """Like `deliver`. None means a failure, after whose rollback the caller's iterators are invalid."""
         process_id = subscription.process_id
         if process_id in message.received_by or self._is_served(subscription, message.key):
             return []
@@ -260,10 +264,17 @@ class MessageBroker:
             return []
         if not self._catcher.check_room(subscription, message.variables):
             return []
-        self._mark_received(message, process_id)
-        if can_wait and not self._turns.admit(subscription, self._make_delivery(message, subscription)):
-            return [subscription.owner.process_instance.key]
-        return self.receive(subscription, message.variables, message.key)
+        savepoint = take_savepoint(self._tokens)
+        try:
+            self._mark_received(message, process_id)
+            if can_wait and not self._turns.admit(subscription, self._make_delivery(message, subscription)):
+                return [subscription.owner.process_instance.key]
+            return self.receive(subscription, message.variables, message.key)
+        except Exception as error:
+            if not contain(self._tokens, error, savepoint, "message"):
+                raise
+            block_receiver(self._tokens, subscription)
+            return None
 
     def _make_delivery(self, message: Message, subscription: MessageSubscription | Subscribe) -> DeliverMessage:
         return DeliverMessage(
@@ -325,7 +336,8 @@ class MessageBroker:
         for message in self._buffered_for(subscription, portion, after):
             if self._is_served(subscription, message.key):
                 break
-            if self._correlate(message, subscription) and subscription.is_once:
+            receivers = self._correlate(message, subscription)
+            if receivers is None or (receivers and subscription.is_once):
                 break
         self._turns.wake(subscription.key)
 

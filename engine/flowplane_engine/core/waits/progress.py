@@ -66,6 +66,7 @@ class Progress:
             may_be_lost = outbox.delivered >= peer.asked_number and state.now - peer.asked_at >= _REPEAT_MS
             if may_be_lost or not peer.silent_since:
                 self._tokens.send(partition, AskProgress(state.now, state.last_key))
+                self._tokens.on_rollback(setattr, peer, "silent_since", 0)
                 peer.silent_since = peer.silent_since or state.now
                 peer.asked_at = state.now
                 peer.asked_number = outbox.sent

@@ -11,6 +11,7 @@ from prometheus_client.registry import Collector
 
 from flowplane_engine.core.state.listings import count_waits
 from flowplane_engine.core.tables.instances import Incident
+from flowplane_engine.languages.defects import DEFECTS
 from flowplane_engine.node.view_host.start_throttle import find_deciding_lag
 
 if TYPE_CHECKING:
@@ -98,6 +99,8 @@ class _NodeCollector(Collector):
         for name, text in COUNTERS.items():
             total = sum(getattr(partition.counts, name) for partition in partitions)
             yield CounterMetricFamily(f"flowplane_engine_{name}", text, value=total)
+        text = "Expressions and decisions that failed because of a defect in the engine"
+        yield CounterMetricFamily("flowplane_engine_expression_failures", text, value=DEFECTS.count)
 
 
 def render(node: Node, status: dict[str, Any]) -> bytes:

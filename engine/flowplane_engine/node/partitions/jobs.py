@@ -13,8 +13,10 @@ from math import inf
 from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.languages.feel.errors import MACHINE_ERRORS
 from flowplane_engine.node.errors import CommandFailed, Unavailable
 from flowplane_engine.node.partitions.stream_pace import KeyAges
 from flowplane_engine.node.partitions.stream_watch import StreamWatch
@@ -51,6 +53,9 @@ class Host(Protocol):
 
     def execute(self, command: Callable[..., T], *args: Any) -> T:
         """Run a command now. Its events join the open batch."""
+
+    def report_failure(self, error: Exception, command: str) -> None:
+        """Count and log an unforeseen exception."""
 
     def request_commit(self) -> None:
         """Schedule a write of the open batch."""
@@ -149,9 +154,19 @@ class JobDispatcher:
                         # An equal share of the remaining jobs, rounded up.
                         share = -(-ready[job_type].total // (len(line) - place))
                         limit = min(free_slots, share)
-                    self._hand_out_to(waiter, limit, waiters)
+                    self._serve(waiter, limit, waiters)
                     has_served |= free_slots > 0
         self._settle_limits()
+
+    def _serve(self, waiter: Waiter, limit: int, waiters: Waiters) -> None:
+        try:
+            self._hand_out_to(waiter, limit, waiters)
+        except CommandFailed as error:
+            if not self._host.accepts_commands:
+                raise
+            # The activation was rolled back, and must not keep the other workers from their jobs.
+            if not waiter.pending_jobs:
+                waiter.fail(error)
 
     def _settle_limits(self) -> None:
         engine = self._host.engine
@@ -202,14 +217,12 @@ class JobDispatcher:
             )
             is_full = False
             for job in jobs:
-                if is_full:
-                    description = None
-                else:
-                    description = request.describe(engine, job)
-                if description is None:
-                    size = 0
-                else:
-                    size = request.size_of(description) + FRAMING_BYTES
+                try:
+                    description = None if is_full else request.describe(engine, job)
+                    size = 0 if description is None else request.size_of(description) + FRAMING_BYTES
+                except Exception as error:  # noqa: BLE001 - one job must not stop its partition
+                    self._block_job(job, error)
+                    continue
                 if size > MAX_RESPONSE_BYTES:
                     self._refuse_large_job(job, size)
                 elif is_full or not waiter.can_fit(size):
@@ -228,6 +241,13 @@ class JobDispatcher:
     def _has_loaded_enough(self, began: float) -> bool:
         self._loading_seconds += time.monotonic() - began
         return self._loading_seconds > _LOADING_SECONDS
+
+    def _block_job(self, job: Job, error: Exception) -> None:
+        """Turn a job that cannot be described into an incident."""
+        if isinstance(error, MACHINE_ERRORS):
+            raise error
+        self._host.report_failure(error, "describe_job")
+        self._host.execute(self._host.engine.fail_job, job.key, 0, 0, UNEXPECTED_FAILURE)
 
     def _refuse_large_job(self, job: Job, size: int) -> None:
         """Turn a job that no worker can receive into an incident, or it would be tried forever."""

@@ -181,7 +181,7 @@ class Partition:
             if type(value) is bytes:
                 size += len(value)
         self._admit(command, size)
-        result = self.execute(command, *args, is_request=True, **kwargs)
+        result = self.execute(command, *args, **kwargs)
         self._open_bytes += size
         self._group.note_command()
         self._capacity.note_growth(size)
@@ -248,10 +248,10 @@ class Partition:
             self.counts.refusals += 1
             raise Overloaded(FULL_OUTBOXES)
 
-    def execute(self, command: Callable[..., T], *args: Any, is_request: bool = False, **kwargs: Any) -> T:
+    def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.
 
-        After a failure, the state is read from the log again, unless a request has failed before any change.
+        A command that fails is rolled back. Where that is impossible, the state is read from the log again.
 
         Raises:
             CommandRejected, Unavailable, CommandFailed: as `submit`.
@@ -268,7 +268,7 @@ class Partition:
             self.memory_limits.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
         self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)
-        loaded_pages = engine.state.pages.loaded_pages
+        savepoint = engine.take_savepoint()
         written_bytes = engine.written_bytes
         self.counts.commands += 1
         try:
@@ -280,20 +280,22 @@ class Partition:
                 self.counts.rejections += 1
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
-            self._report_failure(error, command.__name__)
+            if engine.roll_back(error, savepoint, command.__name__):
+                raise CommandFailed from None
+            self.report_failure(error, command.__name__)
             # Such an error is not the fault of the item, which must therefore not be set aside.
             is_unreadable = isinstance(error.__cause__ or error, OSError)
             item = None if is_unreadable else detach_item(error)
-            if is_request and not (is_unreadable or item) and engine.is_unchanged(complete_events, loaded_pages):
-                raise CommandFailed from None
             self._failure = MemoryInvalid(complete_events, item)
             self._wake.set()
             raise StateUnreadable if is_unreadable else CommandFailed from None
         finally:
             self._capacity.note_growth(engine.written_bytes - written_bytes)
 
-    def _report_failure(self, error: Exception, command: str = "step") -> None:
+    def report_failure(self, error: Exception, command: str) -> None:
+        """Count and log an unforeseen exception, without its message."""
         self.counts.failures += 1
+        self.counts.set_aside += command in ("due_item", "request")
         logger.error("command_failed command=%s reason=%s", command, describe_failure(error))
 
     async def wait_for_disk(self) -> None:
@@ -326,7 +328,7 @@ class Partition:
         """
         self.engine = engine
         engine.take_over(self.memory_limits, self.host, self.cells)
-        engine.contain_failures(self._report_failure)
+        engine.contain_failures(self.report_failure)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True
@@ -335,7 +337,8 @@ class Partition:
             self._log_freeze()
             if failed_item is not None and not self.is_frozen:
                 self.counts.set_aside += 1
-                self.execute(engine.set_aside, failed_item)
+                with suppress(CommandFailed):
+                    self.execute(engine.set_aside, failed_item)
             self._process_due()
             self._wake.set()
             while True:
@@ -357,9 +360,6 @@ class Partition:
                     self._wake.set()
                 else:
                     return
-        except CommandFailed:
-            assert self._failure is not None
-            raise self._failure from None
         finally:
             self._stop_leading(batch)
 
@@ -468,7 +468,7 @@ class Partition:
             return
         shortage = self._capacity.shortage
         if self.accepts_commands and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
-            # The failure is recorded, and its item is set aside once memory is read again.
+            # If an item could not be rolled back, it is set aside once the log is read again.
             with suppress(CommandFailed):
                 self.execute(self.engine.process_due)
         self._wake.set()

@@ -111,7 +111,7 @@ def _carry(source: Replica, target: Replica) -> None:
     arrived = source.received.get(target.id, 0)
     received = engine.state.received[source.id]
     outbox = source.state.outboxes[target.id]
-    # A full disk is checked again with every batch, and a failed request is set aside once the state is loaded again.
+    # A full disk is checked again with every batch, and a request that fails is set aside.
     with suppress(Overloaded, CommandFailed):
         if arrived > engine.state.outboxes[source.id].delivered:
             partition.check_capacity()

@@ -9,6 +9,7 @@ import pytest
 from flowplane_engine.storage.log.errors import AnotherWriter
 from flowplane_engine.storage.log.private import PrivateLogs
 from flowplane_engine.storage.log.server import PrivateLogServer
+from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn.build import catch, end, process, service_task, start, timer
 
 pytestmark = pytest.mark.faults
@@ -17,10 +18,36 @@ DEFECT = """
 from flowplane_engine.core.state.state import State
 create_job = State._create_job
 def fail(state, event):
+    create_job(state, event)
     if event.type == "canary":
         raise KeyError(event.type)
-    create_job(state, event)
 State._create_job = fail
+"""
+DEFECTS_OUTSIDE_OF_STEPS = """
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.flow.tokens import Tokens
+complete = Tokens.complete
+job_headers = Engine.job_headers
+def fail(tokens, instance, results):
+    complete(tokens, instance, results)
+    assert instance.element.id != "canary", instance.element.id
+def describe(engine, job):
+    assert job.owner.element.id != "unreadable"
+    return job_headers(engine, job)
+Tokens.complete = fail
+Engine.job_headers = describe
+"""
+NO_ROLLBACK = """
+from flowplane_engine.core.state.undo import waits
+waits._remove = None
+"""
+DEFECT_IN_EXPRESSIONS = """
+from flowplane_engine.core.variables.values import VariableReader
+class Broken(dict):
+    def get(self, name, *_):
+        raise RuntimeError(name)
+    __contains__ = __getitem__ = get
+VariableReader.read = lambda *_: Broken()
 """
 DEFECTS_BEFORE_CHANGES = """
 from flowplane_engine.core.commands.deployments import Deployments
@@ -70,8 +97,45 @@ def restart_with(node, change):
     node.deploy()
 
 
-def test_a_command_that_fails_partway_leaves_nothing(node):
-    restart_with(node, DEFECT)
+def test_repeated_failures_in_the_middle_of_changes_interrupt_no_other_process(node):
+    restart_with(node, DEFECT + DEFECTS_OUTSIDE_OF_STEPS)
+    broken = {
+        "step": service_task("canary"),
+        "timer": catch("canary", timer("PT0S")),
+        "command": service_task("canary", "complete"),
+        "job": service_task("unreadable", "pay"),
+    }
+    node.deploy(*(process(start(), element, process_id=name) for name, element in broken.items()))
+    replays = node.errors.count("log_read")
+    healthy = set()
+
+    for _ in range(5):
+        for name in broken:
+            node.create(process_id=name)
+        with pytest.raises(grpc.RpcError, match="INTERNAL"):
+            node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=node.take_jobs("complete")[0].key))
+        healthy.add(node.create())
+
+    assert node.waiting_instances() == healthy
+    node.wait_until(lambda: b"flowplane_engine_incidents 15.0" in node.request("/metrics")[1])
+    assert node.status()["failed_commands"] == 20
+    assert node.errors.count("log_read") == replays
+    assert "canary" not in node.errors
+
+
+def test_a_defect_in_an_expression_is_logged_and_counted(node):
+    restart_with(node, DEFECT_IN_EXPRESSIONS)
+    node.deploy(process(start(), service_task("work", "=canary"), process_id="broken"))
+
+    node.create(process_id="broken")
+
+    assert b"flowplane_engine_expression_failures_total 1.0" in node.request("/metrics")[1]
+    assert "expression_failed reason=RuntimeError" in node.errors
+    assert "canary" not in node.errors
+
+
+def test_a_command_that_cannot_be_rolled_back_leaves_nothing(node):
+    restart_with(node, DEFECT + NO_ROLLBACK)
     node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
     key = node.create()
 
@@ -81,7 +145,7 @@ def test_a_command_that_fails_partway_leaves_nothing(node):
     assert failed.value.code() is grpc.StatusCode.INTERNAL
     node.wait_until(lambda: node.status()["state"] == "serving")
     assert (node.instances_started(), node.waiting_instances()) == (1, {key})
-    assert node.status()["failed_commands"] == 1
+    assert node.status()["failed_commands"] == 2
     assert "KeyError" in node.errors
     assert "canary" not in node.errors
 
@@ -130,8 +194,8 @@ def test_no_way_of_reporting_an_exception_shows_its_message(failure):
     assert "canary" not in result.stderr
 
 
-def test_a_timer_that_always_fails_becomes_an_incident(node):
-    restart_with(node, DEFECT)
+def test_a_timer_that_cannot_be_rolled_back_becomes_an_incident(node):
+    restart_with(node, DEFECT + NO_ROLLBACK)
     node.deploy(process(start(), catch("wait", timer("PT0.1S")), service_task("canary"), end(), process_id="broken"))
 
     node.create(process_id="broken")

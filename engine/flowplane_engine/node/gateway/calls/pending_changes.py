@@ -50,6 +50,8 @@ async def wait_for_listeners(partition: Partition, engine: Engine, change: Pendi
                 f"The task's listeners have not completed within {LISTENER_WAIT_SECONDS:.0f} s. Check their workers"
             )
             raise Refused(f"{reason}: the call takes effect once they agree.", RpcStatus.DEADLINE_EXCEEDED)
+        # The step that has ended the change may have been rolled back.
+        ended.clear()
         with suppress(TimeoutError):
             await asyncio.wait_for(ended.wait(), _CHECK_SECONDS)
     await partition.wait_for_disk()

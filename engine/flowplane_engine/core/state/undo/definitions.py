@@ -1,0 +1,86 @@
+"""Undoes deployments, uploads, and the changes of a partition's settings."""
+
+from __future__ import annotations
+
+from copy import copy, deepcopy
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.state.undo.entries import call, plan_attribute, restore_entry
+from flowplane_engine.core.tables.instances import element_of
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.records.requests import Controls
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.state.undo.entries import Plan, Undo
+    from flowplane_engine.core.tables.instances import ElementInstance
+
+
+def _plan_process(state: State, event: e.ProcessDeployed) -> Undo:
+    previous = state.latest.get(event.process_id)
+    definition = None if previous is None else state.instances[previous.key]
+    return _undo_process, event, definition, state.starts_after.get(event.process_id)
+
+
+def _undo_process(
+    state: State, event: e.ProcessDeployed, previous: ElementInstance | None, starts_after: dict[str, int] | None
+) -> None:
+    state.instances.pop(event.key, None)
+    if event.key in state.processes:
+        state.processes.remove(event.key)
+    state.catalogue.take_back(event.key)
+    for name in event.start_messages:
+        state.message_starts.get(name, {}).pop(event.process_id, None)
+    restore_entry(state, state.starts_after, event.process_id, starts_after)
+    if previous is None:
+        state.latest.pop(event.process_id, None)
+        return
+    process = previous.element.process
+    state.latest[process.id] = process
+    state.instances[process.key] = previous
+    for name, index in process.start_messages.items():
+        state.message_starts[name][process.id] = element_of(previous, index)
+
+
+def _restore_controls(state: State, controls: Controls) -> None:
+    if state.controls is not controls:
+        state.apply_all([e.ControlsChanged(controls)])
+
+
+def _restore_entries(state: State, *entries: Undo) -> None:
+    for entry in entries:
+        restore_entry(state, *entry)
+
+
+def _plan_share(state: State, job_type: str) -> Undo:
+    shares = state.job_shares
+    return (
+        _restore_entries,
+        (shares.own, job_type, copy(shares.own.get(job_type))),
+        (shares.ledger, job_type, copy(shares.ledger.get(job_type))),
+        (state.limited_jobs, job_type, state.limited_jobs.get(job_type)),
+    )
+
+
+def _plan_piece(state: State, event: e.AttachmentContinued) -> Undo:
+    table = state.attachments
+    row = table.rows[event.key]
+    return _restore_entries, (table.rows, row.key, row), (table.pieces, row.next_piece_key, None)
+
+
+PLANS: Final[dict[type[e.Event], Plan]] = {
+    e.ProcessDeployed: _plan_process,
+    e.ResourceDeployed: lambda state, event: (call, state.resources.take_back, event.resource.key),
+    e.AttachmentBegun: lambda state, event: (restore_entry, state.attachments.rows, event.attachment.key, None),
+    e.AttachmentContinued: _plan_piece,
+    e.ControlsChanged: lambda state, _: (_restore_controls, state.controls),
+    e.ClusterVariablesSet: lambda state, _: plan_attribute(state, "cluster_variables"),
+    e.FormatRaised: lambda state, _: plan_attribute(state, "format"),
+    e.FreezeChanged: lambda state, _: plan_attribute(state, "freeze"),
+    e.KeyHomesChanged: lambda state, _: (call, setattr, state.start_keys, "homes", deepcopy(state.start_keys.homes)),
+    e.LogPurged: lambda state, _: plan_attribute(state, "wants_snapshot"),
+    e.ShareReceived: lambda state, event: _plan_share(state, event.grant.job_type),
+    e.ShareRecorded: lambda state, event: _plan_share(state, event.grant.job_type),
+    e.ShareReported: lambda state, event: _plan_share(state, event.report.job_type),
+    e.ShareUsed: lambda state, event: _plan_share(state, event.job_type),
+}

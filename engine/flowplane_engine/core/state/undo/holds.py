@@ -1,0 +1,77 @@
+"""Undoes the events that hold timers, messages and signals until their turn, or keep signals."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.state.undo.entries import plan_attribute, restore_entry
+from flowplane_engine.core.tables.instances import Timer
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.records.requests import DeliverSignal
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.state.undo.entries import Plan, Undo
+    from flowplane_engine.core.tables.holds import Hold
+
+
+def _plan_timer(state: State, event: e.TimerHeld | e.HoldEnded) -> Undo:
+    return _restore_timer, event.key, state.holds.get(event.key)
+
+
+def _restore_timer(state: State, key: int, hold: Hold | None) -> None:
+    restore_entry(state, state.holds, key, hold)
+    if isinstance(timer := state.waits.get(key), Timer):
+        timer.is_held = hold is not None
+
+
+def _remove_arrival(state: State, event: e.ArrivalHeld) -> None:
+    if (hold := state.holds.get(event.key)) is not None:
+        hold.arrivals = [arrival for arrival in hold.arrivals if arrival is not event.arrival]
+        if not hold.arrivals:
+            del state.holds[event.key]
+
+
+def _plan_taking(state: State, event: e.ArrivalTaken) -> Undo:
+    hold = state.holds[event.key]
+    return _restore_arrival, event.key, hold, hold.arrivals[0], len(hold.arrivals)
+
+
+def _restore_arrival(state: State, key: int, hold: Hold, first: e.Arrival, count: int) -> None:
+    state.holds[key] = hold
+    if len(hold.arrivals) < count:
+        hold.arrivals.insert(0, first)
+
+
+def _plan_keeping(state: State, event: e.SignalKept) -> Undo:
+    return _remove_signal, event.signal, state.kept_signals.size, state.kept_signals.last_number
+
+
+def _remove_signal(state: State, signal: DeliverSignal, size: int, last_number: int) -> None:
+    kept = state.kept_signals
+    kept.signals = [other for other in kept.signals if other is not signal]
+    kept.size = size
+    kept.last_number = last_number
+
+
+def _plan_dropping(state: State, event: e.SignalsDropped) -> Undo:
+    kept = state.kept_signals
+    return _restore_signals, kept.signals[: event.count], kept.size
+
+
+def _restore_signals(state: State, dropped: list[DeliverSignal], size: int) -> None:
+    kept = state.kept_signals
+    if kept.size < size:
+        kept.signals[:0] = dropped
+        kept.size = size
+
+
+PLANS: Final[dict[type[e.Event], Plan]] = {
+    e.TimerHeld: _plan_timer,
+    e.HoldEnded: _plan_timer,
+    e.HoldReleased: lambda state, event: plan_attribute(state.holds[event.key], "is_released"),
+    e.ArrivalHeld: lambda _, event: (_remove_arrival, event),
+    e.ArrivalTaken: _plan_taking,
+    e.SignalKept: _plan_keeping,
+    e.SignalsDropped: _plan_dropping,
+}
