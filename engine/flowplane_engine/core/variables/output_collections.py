@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 # This limits the copies of a collection for the called processes of all items together. A process that reads the
 # collection gets it regardless.
 MAX_COPIED_BYTES: Final = 4 * 1024 * 1024
+# So few sequential items get it at any size. Only one copy exists at a time, and the log has at most so many.
+FEW_ITEMS: Final = 20
 
 _split_ad_hoc_list = msgspec.json.Decoder(
     Annotated[list[msgspec.Raw], msgspec.Meta(max_length=MAX_TOKENS_IN_A_SCOPE)] | None
@@ -52,11 +54,9 @@ def is_copied_to(called: Process, body: ElementInstance) -> bool:
     """Return whether a called process that inherits all variables gets a multi-instance activity's collection."""
     assert body.loop is not None
     assert body.element.loop is not None
-    size = body.loop.size_of_list
-    if body.element.loop.is_sequential:
-        # Only one copy exists at a time. The size at the start counts, so that all items get the same variables.
-        size = len(b"null,") * len(body.loop.items) + 1
-    is_small = size * len(body.loop.items) <= MAX_COPIED_BYTES
+    if body.element.loop.is_sequential and len(body.loop.items) <= FEW_ITEMS:
+        return True
+    is_small = body.loop.size_of_list * len(body.loop.items) <= MAX_COPIED_BYTES
     return is_small or may_process_read(called, name_collection(body))
 
 

@@ -83,6 +83,7 @@ def test_a_worker_gets_a_large_one_whether_or_not_it_names_it():
 @pytest.mark.parametrize(("inputs", "is_copied"), [({}, False), ({"n": "=count(votes)"}, True)])
 def test_a_large_one_is_copied_only_to_a_process_that_reads_it(inputs, is_copied, monkeypatch):
     monkeypatch.setattr(output_collections, "MAX_COPIED_BYTES", 1)
+    monkeypatch.setattr(output_collections, "FEW_ITEMS", 1)
     child = b.process(b.start(), service_task("child", inputs=inputs), process_id="called")
     scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=EACH)))
     scenario.start()
@@ -106,11 +107,21 @@ def test_an_event_subprocess_that_watches_it_adds_no_result():
     assert scenario.results[key] == {"all": [1]}
 
 
-def test_it_does_not_vanish_from_the_later_of_sequential_calls(monkeypatch):
+def test_it_does_not_vanish_from_the_later_of_a_few_sequential_calls(monkeypatch):
     monkeypatch.setattr(output_collections, "MAX_COPIED_BYTES", 100)
     scenario, _ = play(b.call("call", "called", loop=EACH))
     scenario.complete("child", {"answer": "x" * 100})
     assert scenario.complete("child")["votes"] == ["x" * 100, None]
+
+
+def test_many_sequential_calls_do_not_each_log_a_large_one():
+    each = b.loop("=for i in 1..200 return i", "item", "votes", "=answer", sequential=True)
+    child = b.process(b.start(), service_task("child"), process_id="called")
+    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
+    scenario.start()
+    for _ in range(200):
+        scenario.complete("child", {"answer": "x" * 2000})
+    assert len(msgspec.msgpack.encode(scenario.log)) < 200 * 2000 * 10
 
 
 def collect_ad_hoc(count, common_format):
