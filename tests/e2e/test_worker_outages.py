@@ -1,6 +1,7 @@
 """Every published worker goes on after repeated outages, each of which begins while it holds jobs."""
 
 import os
+import select
 import signal
 import subprocess
 from contextlib import ExitStack, suppress
@@ -88,6 +89,13 @@ class Worker:
         return f"\n--- {self._program.name}\n{self._log.read_text()[-1500:]}"
 
 
+def kill_and_wait(pid):
+    """A dying engine would reset the next connection before its handshake, and Python then leaks the socket."""
+    with suppress(ProcessLookupError), os.fdopen(os.pidfd_open(pid), "rb", buffering=0) as process:
+        os.kill(pid, signal.SIGKILL)
+        select.select([process], [], [])
+
+
 # Installing takes packages that no lock file pins, so it is left out of the suites.
 @pytest.mark.parametrize("installs", [False, pytest.param(True, marks=pytest.mark.chaos)])
 def test_workers_go_on_after_repeated_outages(stack, tmp_path, installs):
@@ -122,7 +130,7 @@ def test_workers_go_on_after_repeated_outages(stack, tmp_path, installs):
             for worker in workers:
                 wait_for(worker.freeze_with_jobs, seconds=120, what="A waiting poll")
             for pid in stack.engines(cluster_id):
-                os.kill(pid, signal.SIGKILL)
+                kill_and_wait(pid)
             for worker in workers:
                 worker.send_signal(signal.SIGCONT)
             wait_for(is_back, seconds=300, what="The engine's restart")
