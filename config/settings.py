@@ -37,7 +37,7 @@ env = Environment(os.environ)
 SECRET_KEY, *SECRET_KEY_FALLBACKS = split_keys(env.text("SECRET_KEY"))
 # Fernet keys for the stored token-signing keys and the engines' encryption keys. The first encrypts, and all decrypt.
 MASTER_KEYS = env.fernet_keys("MASTER_KEYS")
-# The HMAC key for stored credential secrets.
+# The HMAC key for stored credential secrets, or a list of them.
 CREDENTIAL_PEPPER = env.text("CREDENTIAL_PEPPER")
 
 # --- Public addresses ------------------------------------------------------------------------------------------------

@@ -293,7 +293,7 @@ def _invitation_link(row: OutgoingMail) -> str | None:
     invitation = row.invitation
     if invitation is None or invitation.accepted_at or invitation.revoked_at:
         return None
-    return _absolute(INVITATION_PATH + tokens.invitation_token(invitation.pk, invitation.expires_at))
+    return _absolute(INVITATION_PATH + tokens.token_of(invitation))
 
 
 def _departure_page(row: OutgoingMail) -> str | None:

@@ -21,7 +21,6 @@ from tenants.actor import Actor, PrincipalKind
 from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, MemberGroup, Membership, Organization
 from tenants.paging import MAX_LIMIT, Page, Slice, slice_newest_first
 from tenants.roles import Permission, Role, grantable_with
-from tenants.scoping import scope
 
 FIRST_PAGE = Page(limit=MAX_LIMIT)
 # `second_factors_of` as text, because the ORM would compile a subquery again for each request.
@@ -227,9 +226,7 @@ def presented_invitation(token: str) -> InvitationDetail:
     Raises:
         NotFound: no such invitation.
     """
-    digest = tokens.digest(token)
-    scope(presented=digest)
-    row = Invitation.objects.select_related("organization").filter(token_digest=digest).first()
+    row = tokens.find_presented(Invitation.objects.select_related("organization"), "token_digest", token)
     if row is None:
         raise NotFound("There is no such invitation. Use the newest link that was mailed to you.")
     return InvitationDetail(row.organization.name, row.email, row.role, invitation_state(row), row.expires_at)
@@ -239,9 +236,8 @@ def invitation_tokens_of(actor: Actor) -> list[str]:
     """Return the tokens of pending invitations to the user's confirmed addresses, newest first. One query."""
     addresses = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True).values("email")
     pending = Invitation.objects.filter(email__in=addresses, accepted_at=None, revoked_at=None, expires_at__gt=Now())
-    links = ((row, tokens.invitation_token(row.pk, row.expires_at)) for row in pending.order_by("-created_at"))
-    # A link created with a different pepper no longer matches its invitation.
-    return [token for row, token in links if tokens.digest(token) == row.token_digest]
+    # An invitation whose pepper was removed has no valid token.
+    return [tokens.token_of(row) for row in pending.order_by("-created_at") if tokens.find_invitation_pepper(row)]
 
 
 def invitation_state(invitation: Invitation) -> str:

@@ -22,6 +22,7 @@ _SECRET_SETTINGS = {"secret_key": "SECRET_KEY", "credential_pepper": "CREDENTIAL
 def current_secrets() -> dict[str, bytes]:
     """Return the configured secrets by their names in a backup. Missing files are skipped."""
     texts = {name: getattr(settings, setting) for name, setting in _SECRET_SETTINGS.items()}
+    texts["secret_key"] = [settings.SECRET_KEY, *settings.SECRET_KEY_FALLBACKS]
     values = {name: (text if isinstance(text, str) else ",".join(text)).encode() for name, text in texts.items()}
     files = {name: path.read_bytes() for name, path in authority_files().items() if path.exists()}
     return {**values, **files}

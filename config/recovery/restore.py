@@ -20,6 +20,7 @@ from django.db import connection, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.migrations.loader import MigrationLoader
 
+from common.key_lists import split_keys
 from config import archive
 from config.archive import ArchiveManifest, InstallationBackupError
 from config.recovery import installation
@@ -199,7 +200,7 @@ def _require_same_keys(manifest: ArchiveManifest, secrets: Mapping[str, bytes], 
     missing = []
     if not installation.master_keys_of(secrets) <= installation.master_keys_of(current):
         missing.append("MASTER_KEYS")
-    if secrets["credential_pepper"] != current["credential_pepper"]:
+    if _lacks_key("credential_pepper", secrets, current):
         missing.append("CREDENTIAL_PEPPER")
     if not missing:
         return
@@ -212,15 +213,19 @@ def _require_same_keys(manifest: ArchiveManifest, secrets: Mapping[str, bytes], 
         raise InstallationBackupError(
             f"The backup is from another installation ({manifest.installation}), or from before a key change: the "
             f"settings do not contain its {' and '.join(missing)}, and the current database has data. If it is the "
-            f"right backup, {remedy} (old master keys can be listed after the current ones)."
+            f"right backup, {remedy} (old keys can be listed after the current ones)."
         )
     raise InstallationBackupError(f"The settings do not contain the backup's {' and '.join(missing)} yet: {remedy}.")
+
+
+def _lacks_key(name: str, secrets: Mapping[str, bytes], current: Mapping[str, bytes]) -> bool:
+    return not set(split_keys(secrets[name].decode())) <= set(split_keys(current[name].decode()))
 
 
 def _install_secrets(secrets: Mapping[str, bytes]) -> tuple[str, ...]:
     """Write missing CA files. Return a message for each configured secret that differs from the backup."""
     notes = []
-    if secrets["secret_key"] != installation.current_secrets()["secret_key"]:
+    if _lacks_key("secret_key", secrets, installation.current_secrets()):
         notes.append("The configured SECRET_KEY differs from the backup's, so all users must sign in again.")
     if not _install_authority(secrets):
         notes.append(

@@ -23,6 +23,8 @@ from provisioning.services.stores import cluster_keys
 from tenants.auth.session_store import count_earlier_sessions
 from tenants.tokens.fingerprints import FINGERPRINT_LENGTH, fingerprint_of, list_master_fingerprints
 from tenants.tokens.keys import signing_keys
+from tenants.tokens.pepper_uses import list_pepper_uses
+from tenants.tokens.peppers import list_peppers
 from tenants.tokens.secret_values import count_encrypted
 
 INTERVAL = timedelta(minutes=2)
@@ -59,6 +61,7 @@ def report_keys() -> list[KeyReport]:
     authorities = cluster_keys.list_authorities()
     return [
         *_report("Master key", masters, [*_list_encrypted(), *_list_unchecked(masters), *_list_cluster_needs(masters)]),
+        *_report_peppers(),
         *_report("Session key", session_keys, _list_sessions()),
         *_report("Certificate authority", authorities, [*_list_unchecked(authorities), *_list_certificates()]),
         *_report_signing_keys(),
@@ -67,7 +70,8 @@ def report_keys() -> list[KeyReport]:
 
 def keep_database_check() -> None:
     """Store whether the database needs a missing key. Finding that out reads every encrypted value."""
-    kept.keep(_KEPT_NAME, any(not fingerprint for fingerprint, _ in count_encrypted()))
+    reports = [*_report("Master key", list_master_fingerprints(), _list_encrypted()), *_report_peppers()]
+    kept.keep(_KEPT_NAME, any(report.state is KeyState.MISSING for report in reports))
 
 
 def is_database_key_missing() -> bool:
@@ -99,6 +103,10 @@ def _report(kind: str, configured: list[str], needs: Iterable[Need]) -> Iterator
             yield KeyReport(kind, fingerprint, KeyState.CURRENT, [])
         else:
             yield KeyReport(kind, fingerprint, KeyState.NEEDED if texts else KeyState.UNUSED, texts)
+
+
+def _report_peppers() -> Iterator[KeyReport]:
+    return _report("Pepper", [fingerprint_of(pepper) for pepper in list_peppers()], list_pepper_uses())
 
 
 def _list_encrypted() -> Iterator[Need]:

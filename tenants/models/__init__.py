@@ -1,7 +1,7 @@
 """Models for users, organizations, credentials and the audit trail."""
 
 from tenants.models.closures import Closure, ClosureState
-from tenants.models.credentials import Audience, Credential, CredentialSecret, SigningKey
+from tenants.models.credentials import Audience, Credential, CredentialSecret, FirstPepper, SigningKey
 from tenants.models.departures import AddressLoss, Departure, FormerAddress
 from tenants.models.logins import Login
 from tenants.models.mails import MailKind, OutgoingMail
@@ -31,6 +31,7 @@ __all__ = [
     "CredentialSecret",
     "Departure",
     "Domain",
+    "FirstPepper",
     "FormerAddress",
     "FormerMember",
     "GroupMember",

@@ -98,6 +98,8 @@ class CredentialSecret(OwnedByOrganization):
     # In capitals for a cluster's credential with narrow scopes. Release 0.2.0 would give it unrestricted tokens after a
     # rollback, and this way finds no match.
     digest = models.CharField(max_length=64)
+    # The fingerprint of the digest's pepper; "" for the `FirstPepper`.
+    pepper_id = models.CharField(max_length=8, default="", db_default="", editable=False)
     revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     revoked_at = models.DateTimeField(null=True, blank=True)
@@ -124,3 +126,17 @@ class SigningKey(models.Model):
 
     def __str__(self) -> str:
         return self.kid
+
+
+class FirstPepper(models.Model):
+    """The installation's first pepper, encrypted with a master key. There is one row.
+
+    Former members' addresses exist only as hashes, so they could never change to another pepper.
+    """
+
+    id = models.PositiveSmallIntegerField(primary_key=True)
+    fingerprint = models.CharField(max_length=8)
+    value_sealed = models.BinaryField()
+
+    def __str__(self) -> str:
+        return self.fingerprint

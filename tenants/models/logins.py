@@ -22,6 +22,7 @@ class Login(OwnedByOrganization):
     membership = models.ForeignKey(Membership, on_delete=models.DO_NOTHING, db_constraint=False, related_name="+")
     scopes = ArrayField(models.CharField(max_length=40))
     family_digest = models.CharField(max_length=64, unique=True)
+    pepper_id = models.CharField(max_length=8, default="", db_default="", editable=False)
     # Empty until the device has fetched its first tokens.
     refresh_digest = models.CharField(max_length=64, blank=True)
     # The token before that. It works until its successor is used, because the device may never have got that.

@@ -22,6 +22,7 @@ class ScimToken(OwnedByOrganization):
     role = models.CharField(max_length=16)
     limits = models.JSONField(null=True, editable=False)
     digest = models.CharField(max_length=64, unique=True)
+    pepper_id = models.CharField(max_length=8, default="", db_default="", editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     last_used_at = models.DateTimeField(null=True, editable=False)
 

@@ -101,6 +101,7 @@ class OperatorToken(models.Model):
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     roles = ArrayField(models.CharField(max_length=16))
     digest = models.CharField(max_length=64, unique=True)
+    pepper_id = models.CharField(max_length=8, default="", db_default="", editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     expires_at = models.DateTimeField()
     last_used_at = models.DateTimeField(null=True, blank=True)

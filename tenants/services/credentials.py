@@ -433,6 +433,7 @@ def _create_secret(credential: Credential) -> NewSecret:
         credential=credential,
         prefix=secret[: tokens.SECRET_PREFIX_LENGTH],
         digest=digest.upper() if _needs_scopes_enforced(credential) else digest,
+        pepper_id=tokens.current_pepper_id(),
     )
     return NewSecret(credential, secret, row)
 

@@ -115,6 +115,7 @@ def confirm(*, actor: Actor, request: DeviceRequest, subject_digest: str = "", f
         membership=membership,
         scopes=request.scopes,
         family_digest=request.family_digest,
+        pepper_id=tokens.current_pepper_id(),
         source_address=request.source_address,
         subject_digest=subject_digest,
         factor_id=factor_id,

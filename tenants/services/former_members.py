@@ -62,4 +62,4 @@ def _end_sessions(organization_id: UUID, **filters: object) -> None:
 
 
 def _digest(organization_id: UUID, name: str) -> str:
-    return tokens.digest(f"former member {organization_id} {name.lower()}")
+    return tokens.lasting_digest(f"former member {organization_id} {name.lower()}")

@@ -20,7 +20,7 @@ from tenants.errors import BeingClosed, InvalidMember, InvitationUnusable
 from tenants.limits import Limits
 from tenants.models import AddressLoss, Invitation, MailKind, Membership, Organization, User
 from tenants.roles import Permission
-from tenants.scoping import OrganizationQuerySet, acting_in, scope
+from tenants.scoping import OrganizationQuerySet, acting_in
 from tenants.selectors import UNSET, Unset
 from tenants.services.address_reuse import (
     free_address,
@@ -161,9 +161,7 @@ def accept_invitation(
 
 def _find_by_token(token: str) -> Invitation:
     """Return the invitation for a token. The scope gives access to only that row."""
-    digest = tokens.digest(token)
-    scope(presented=digest)
-    invitation = Invitation.objects.filter(token_digest=digest).first()
+    invitation = tokens.find_presented(Invitation.objects.all(), "token_digest", token)
     if invitation is None:
         raise NotFound("There is no such invitation. Use the newest link that was mailed to you.")
     return invitation

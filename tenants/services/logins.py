@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hmac
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
@@ -58,7 +57,7 @@ def refresh(
     if (login := _lock_family(family)) is None:
         raise InvalidGrant(ENDED)
     presented = tokens.digest(refresh_token)
-    if not any(hmac.compare_digest(it, presented) for it in (login.refresh_digest, login.previous_digest)):
+    if not any(tokens.is_digest_of(refresh_token, it) for it in (login.refresh_digest, login.previous_digest)):
         _end_and_record(replace(SYSTEM, source_address=source_address), login, action="login.reuse_detected")
         raise InvalidGrant(
             "This refresh token was used before, so a copy may exist. The login has ended. Log in again."
@@ -118,11 +117,11 @@ def _find_by_access_token(token: str) -> Login | None:
 
 
 def _lock_family(family: str) -> Login | None:
-    rows = Login.objects.filter(family_digest=tokens.digest(family), expires_at__gt=Now())
-    scope(presented=tokens.digest(family))
-    if (organization_id := rows.values_list("organization", flat=True).first()) is None:
+    unexpired = Login.objects.filter(expires_at__gt=Now())
+    if (found := tokens.find_presented(unexpired, "family_digest", family)) is None:
         return None
-    scope(organization_id=organization_id)
+    scope(organization_id=found.organization_id)
+    rows = unexpired.filter(pk=found.pk)
     return rows.select_related("membership__user", "organization").select_for_update(of=("self",)).first()
 
 
@@ -130,6 +129,8 @@ def _rotate(login: Login, family: str, scopes: list[str]) -> LoginTokens:
     now, refresh_token = database_now(), f"{family}.{tokens.random_text(40)}"
     access = issue_login_token(login, scopes, now)
     login.refresh_digest, login.refreshed_at = tokens.digest(refresh_token), now
+    login.family_digest = tokens.digest(family)
+    login.pepper_id = tokens.current_pepper_id()
     login.expires_at = min(
         now + MAX_IDLE, login.created_at + (MAX_AGE_BY_PROVIDER if login.subject_digest else MAX_AGE)
     )

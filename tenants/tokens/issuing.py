@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hmac
 import re
 import uuid
 from collections.abc import Callable, Collection
@@ -22,7 +21,8 @@ from tenants.models import Audience, Credential, CredentialSecret
 from tenants.roles import VIEW_SCOPES, Permission
 from tenants.scoping import scope
 from tenants.tokens.keys import encode, signing_keys
-from tenants.tokens.secret_values import CLIENT_ID, digest
+from tenants.tokens.peppers import is_digest_of, renew_digest
+from tenants.tokens.secret_values import CLIENT_ID
 from tenants.tokens.standing import CLOSING, live_secrets, suspension_of
 
 # "Last used" is only informational. Updating it once a minute avoids a write for every token of a busy client.
@@ -94,15 +94,17 @@ def issue_for(
 
 def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
     """Return the matching active secret. Does as many comparisons for an unknown client as for a known one."""
-    presented = digest(client_secret)
     found = None
-    for candidate in _active_secrets(client_id):
-        if hmac.compare_digest(candidate.digest.lower(), presented):
+    candidates = _active_secrets(client_id)
+    for candidate in candidates:
+        if is_digest_of(client_secret, candidate.digest):
             found = candidate
+    if not candidates:
+        is_digest_of(client_secret, "")
     if found is None:
-        hmac.compare_digest(presented, digest(client_id))
         raise InvalidClient("The client is unknown, its secret is wrong, or it is disabled, expired or revoked.")
     scope(organization_id=found.organization_id)
+    renew_digest(found, client_secret)
     return found
 
 

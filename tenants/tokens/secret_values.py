@@ -1,17 +1,13 @@
-"""Generates secrets, and hashes or encrypts them for storage."""
+"""Generates secrets, and encrypts them for storage."""
 
 from __future__ import annotations
 
-import hashlib
-import hmac
 import re
 import secrets
 import string
 from collections import Counter
 from contextlib import suppress
-from datetime import datetime
 from typing import Any
-from uuid import UUID
 
 from cryptography.fernet import Fernet, InvalidToken, MultiFernet
 from django.apps import apps
@@ -19,7 +15,7 @@ from django.conf import settings
 from django.db.models import QuerySet
 from django.db.models.functions import Now
 
-from tenants.models import SigningKey
+from tenants.models import FirstPepper, SigningKey
 from tenants.tokens.fingerprints import fingerprint_of
 
 _ALPHABET = string.ascii_letters + string.digits
@@ -40,22 +36,6 @@ def new_secret() -> str:
 def new_operator_token() -> str:
     """Generate a token for the operator API, as strong as a secret."""
     return "fpo_" + random_text(40)
-
-
-def digest(text: str) -> str:
-    """Return the keyed hash used to store and look up a secret or an invitation token."""
-    # Accept any input, even a lone surrogate. It simply matches nothing.
-    return hmac.new(
-        settings.CREDENTIAL_PEPPER.encode(), text.encode(errors="surrogatepass"), hashlib.sha256
-    ).hexdigest()
-
-
-def invitation_token(invitation_id: UUID, expires_at: datetime) -> str:
-    """Derive an invitation's token from its row and the pepper, so that the token need not be stored.
-
-    Changing the expiry changes the token and invalidates the old one.
-    """
-    return digest(f"invitation {invitation_id} {expires_at.timestamp():.6f}")
 
 
 def random_text(length: int) -> str:
@@ -88,6 +68,9 @@ def count_encrypted() -> Counter[tuple[str, str]]:
     ciphers = {fingerprint_of(key): Fernet(key) for key in settings.MASTER_KEYS}
     counts: Counter[tuple[str, str]] = Counter()
     for rows, name in _list_encrypted_columns():
+        if rows.model is FirstPepper:
+            # It changes its master key together with the signing keys, and only they can be replaced after a loss.
+            continue
         in_use = rows.exclude(retires_at__lte=Now()) if rows.model is SigningKey else rows
         for encrypted in filter(None, in_use.values_list(name, flat=True)):
             counts[_find_fingerprint(ciphers, bytes(encrypted)), str(rows.model._meta.verbose_name_plural)] += 1

@@ -12,6 +12,7 @@ from django.db import transaction
 
 from billing.models import Plan
 from billing.plans import STARTING_PLANS
+from common.errors import Conflict
 from provisioning import trust
 from provisioning.backends.local.layout import create_region
 from provisioning.domain.catalogue import (
@@ -31,6 +32,7 @@ from provisioning.reconciler.periodic import publish_keys
 from provisioning.services.releases.new_releases import add_releases
 from provisioning.services.starting_prices import publish_starting_prices
 from tenants import services as tenancy
+from tenants.tokens.peppers import keep_first_pepper
 
 logger = logging.getLogger(__name__)
 
@@ -64,6 +66,10 @@ class Command(BaseCommand):
             if gets_prices:
                 publish_starting_prices(currency=settings.BILLING_CURRENCY)
             tenancy.ensure_signing_key()
+            try:
+                keep_first_pepper()
+            except Conflict as error:
+                raise CommandError(error.message) from None
         if options["local_region"]:
             self.stdout.write(f"The region {region.slug} is ready.")
         publish_keys()

@@ -38,7 +38,7 @@ class OwnedTable:
         return rows
 
 
-_LOGIN_DIGESTS = ("family_digest", "refresh_digest", "previous_digest", "subject_digest")
+_LOGIN_DIGESTS = ("family_digest", "refresh_digest", "previous_digest", "subject_digest", "pepper_id")
 
 # Deleted in this order, so a table precedes those through which it finds its owner.
 ORGANIZATION_TABLES = (
@@ -53,7 +53,7 @@ ORGANIZATION_TABLES = (
         hidden=("url_sealed", "routing_key_sealed", "headers_sealed", "secret_sealed", "previous_secret_sealed"),
     ),
     OwnedTable("tenants.Invitation", "invitations", hidden=("token_digest",)),
-    OwnedTable("tenants.ScimToken", "directory tokens", hidden=("digest",)),
+    OwnedTable("tenants.ScimToken", "directory tokens", hidden=("digest", "pepper_id")),
     OwnedTable("tenants.ScimUser", "directory users"),
     OwnedTable("tenants.GroupMember", "group members"),
     OwnedTable("tenants.MemberGroup", "groups"),
@@ -64,7 +64,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("tenants.Departure", "departures"),
     OwnedTable("tenants.Membership", "memberships", hidden=("subject_digest",)),
     OwnedTable("tenants.Credential", "credentials"),
-    OwnedTable("tenants.CredentialSecret", "credential secrets", hidden=("digest",)),
+    OwnedTable("tenants.CredentialSecret", "credential secrets", hidden=("digest", "pepper_id")),
     OwnedTable("tenants.Audience", ""),
     OwnedTable("provisioning.StoredFolder", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterKeys", "", "cluster__organization"),

@@ -142,7 +142,7 @@ def _join(
     awaited = "" if address == user.email.lower() else address
     end_lapsed_grants(organization.pk)
     if invitation := pending.filter(email__iexact=address).first():
-        token = tokens.invitation_token(invitation.pk, invitation.expires_at)
+        token = tokens.token_of(invitation)
         invitations.accept_invitation(actor=actor, token=token, member_limit=member_limit, awaited_address=awaited)
         return
     if not provider.default_role or is_barred(organization.pk, address, subject):

@@ -59,7 +59,9 @@ def create_token(
         limits = limits_for_new_token(actor)
     secret = "fpscim_" + tokens.random_text(40)
     values = {"name": clean_name(name), "role": grantable_role(actor, role).value}
-    row = ScimToken.objects.create(organization=organization, digest=tokens.digest(secret), **values)
+    row = ScimToken.objects.create(
+        organization=organization, digest=tokens.digest(secret), pepper_id=tokens.current_pepper_id(), **values
+    )
     changes = {"name": (None, row.name), "role": (None, row.role), **save_limits(row, limits)}
     audit.record(actor, action="scim_token.created", target=row, changes=changes)
     return row, secret
@@ -103,13 +105,12 @@ def authenticate(secret: str, *, is_write: bool, source_address: str, request_id
 
     A write locks the organization. Directories send changes in parallel, and a PATCH reads what it changes.
     """
-    digest = tokens.digest(secret)
-    scope(presented=digest)
-    if (row := ScimToken.objects.filter(digest=digest).first()) is None:
+    if (row := tokens.find_presented(ScimToken.objects.all(), "digest", secret)) is None:
         raise InvalidToken("Send a SCIM token as “Authorization: Bearer”. The owner creates one under Access, SCIM.")
     scope(organization_id=row.organization_id)
     pools.admit(row.organization_id)
     organization = lock_organization(row.organization_id) if is_write else row.organization
+    tokens.renew_digest(row, secret)
     stale = ScimToken.objects.filter(pk=row.pk).exclude(last_used_at__gt=Now() - timedelta(minutes=1))
     stale.update(last_used_at=Now())
     return Actor(

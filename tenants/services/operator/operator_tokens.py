@@ -36,7 +36,12 @@ def create_token(*, actor: Actor, name: str, roles: Collection[str], days: int) 
         raise Conflict(f"You have the maximum of {MAX_TOKENS} tokens. Delete one first.")
     text, expires_at = tokens.new_operator_token(), database_now() + timedelta(days=days)
     row = own.create(
-        owner=owner, name=clean_name(name), roles=granted, digest=tokens.digest(text), expires_at=expires_at
+        owner=owner,
+        name=clean_name(name),
+        roles=granted,
+        digest=tokens.digest(text),
+        pepper_id=tokens.current_pepper_id(),
+        expires_at=expires_at,
     )
     changes = {"name": (None, row.name), "roles": (None, granted), "expires_at": (None, expires_at)}
     audit.record(actor, action="operator.operatortoken.added", target=row, changes=changes)
@@ -46,10 +51,11 @@ def create_token(*, actor: Actor, name: str, roles: Collection[str], days: int) 
 
 def use_token(text: str) -> OperatorToken | None:
     """Return a valid token with its owner, and record its use at most once a minute."""
-    rows = OperatorToken.objects.filter(digest=tokens.digest(text), expires_at__gt=Now())
+    rows = OperatorToken.objects.filter(digest__in=tokens.list_digests(text), expires_at__gt=Now())
     row = rows.select_related("owner").first()
     if row is None or not row.owner.roles_in_force:
         return None
+    tokens.renew_digest(row, text)
     rows.exclude(last_used_at__gt=Now() - tokens.LAST_USE_RESOLUTION).update(last_used_at=Now())
     return row
 
