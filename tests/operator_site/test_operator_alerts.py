@@ -108,6 +108,7 @@ def break_rows(person):
         "revocation": {"revocation_undelivered_since": EARLIER},
         "history": {"conditions": [{"type": "HistoryKept", "status": "False", "reason": "HistoryLost"}]},
         "data_loss": {"data_loss": DataLoss((0, 1), (2,)).to_json()},
+        "small_disk": {"conditions": [{"type": "DisksSized", "status": "False", "reason": "DiskTooSmall"}]},
         "overdue": {"due_at": EARLIER},
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},
@@ -122,6 +123,9 @@ def break_rows(person):
     update(rows["revocation"].audience, delivery_due_at=Now())
     rows["operations"] = rows["upgrade_failed"] = other.operations.create(
         organization=person.organization, kind="upgrade", state="failed", spec_generation=1, finished_at=Now()
+    )
+    rows["deadline"] = rows["small_disk"].operations.create(
+        organization=person.organization, kind="restart", state="running", spec_generation=1, deadline_at=EARLIER
     )
     other.folders.create(location=executor.shared_store().location, role="second_site", since=EARLIER, error="No.")
     rows["second_site"] = rows["store"] = other
@@ -190,6 +194,18 @@ def test_each_alert_has_a_tile_a_filter_and_a_metric(site, alice, region, settin
     panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
     queries = " ".join(target["expr"] for panel in panels for target in panel["targets"])
     assert set(re.findall(r"flowplane_\w+", queries)) <= {sample.name for sample in samples}
+
+
+def test_the_installations_page_names_what_needs_a_missing_key(site, acorn, region):
+    (cluster,) = make_clusters(acorn, 1)
+    use = {"holder": "backup", "number": 7, "key_id": "0" * 16, "fingerprint": "0123abcd"}
+    ClusterKeys.objects.create(cluster=cluster, uses=[use], fingerprints=["0123abcd"])
+    Installation.objects.get_or_create(pk=1)
+
+    shown = page(site, "provisioning_installation_change", 1)
+
+    assert "<td>0123abcd</td><td>Missing</td>" in shown
+    assert f"Cluster {cluster.pk}: backup 7." in shown
 
 
 def test_each_alert_has_a_rule_and_each_rule_an_alert():

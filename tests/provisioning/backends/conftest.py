@@ -27,6 +27,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import NameOID
 
+from config.settings import MASTER_KEYS
 from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.kubernetes.charts import Charts
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
@@ -167,7 +168,7 @@ def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupSto
         stderr=subprocess.DEVNULL,
     )
     store = BackupStore(
-        f"http://{address}:{port}", "local", "backups-of-tests", "tests", "of-the-tests", master_keys=("m",)
+        f"http://{address}:{port}", "local", "backups-of-tests", "tests", "of-the-tests", master_keys=MASTER_KEYS
     )
     deadline = time.monotonic() + 30
     while not can_connect(port, address):

@@ -8,16 +8,18 @@ from django.core.management import CommandError, call_command
 from django.db.models.functions import Now
 from django.utils import timezone
 
+from billing.models import Plan
 from common.errors import Temporary
 from provisioning import services
 from provisioning.backends.engine.figures import NodeFigures
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.node import NodeStatus, explain_failed_restore
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.encryption import derive_key_id
 from provisioning.domain.enums import BackupState
 from provisioning.models import Backup, Cluster, ClusterKeys
 from provisioning.monitoring import keys
 from provisioning.monitoring.keys import KeyState
+from provisioning.services.cluster import automatic_restarts
 from provisioning.services.stores import cluster_keys
 from tenants import tokens
 from tenants.tokens.fingerprints import fingerprint_of
@@ -198,3 +200,26 @@ def test_a_restore_test_fails_without_the_key_of_the_settings(alice, backup, set
     assert "a master key that Flowplane no longer has" in backup.error_message
     assert backup.damage == ""
     assert Cluster.objects.get(pk=operation.cluster_id).deleted_at is not None
+
+
+def test_a_missing_key_of_the_erasures_is_no_damage(alice, cluster, backup, region):
+    region.store.write(f"{cluster.pk}/erasures/sealed", b"another key")
+    region.failing.add("restore")
+    region.restore_failure = explain_failed_restore(11)
+
+    services.restore_backup(actor=alice.actor, cluster_id=cluster.pk, backup_id=backup.pk)
+    reconcile_until_idle(cluster)
+
+    backup.refresh_from_db()
+    assert "a master key that Flowplane no longer has" in cluster.operations.get(state="failed").error_message
+    assert backup.damage == ""
+
+
+def test_a_replicated_cluster_that_cannot_read_new_keys_is_restarted(alice, region):
+    Plan.objects.update(max_memory_mib=None)
+    cluster = create_healthy(alice, cluster_request(size="resilient"))
+    ClusterKeys.objects.create(cluster=cluster, needs_restart=True, checked_at=Now())
+
+    automatic_restarts.restart_outdated()
+
+    assert cluster.operations.filter(kind="restart").exists()
