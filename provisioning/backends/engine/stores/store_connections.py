@@ -9,6 +9,7 @@ import urllib3
 from urllib3 import exceptions
 
 from common import pools
+from common.tls_clients import make_client_context
 
 
 class StoreConnections(urllib3.PoolManager):
@@ -16,6 +17,9 @@ class StoreConnections(urllib3.PoolManager):
 
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:  # type: ignore[override]
         """Send a request. Raises `NoSlot`, or what urllib3 raises."""
+        # Loading the authorities is slow, so a store without TLS does without them.
+        if url.startswith("https:") and "ssl_context" not in self.connection_pool_kw:
+            self.connection_pool_kw["ssl_context"] = make_client_context()
         store = urlsplit(url).netloc
         pools.enter(pools.STORES, target=store, is_read=method in ("GET", "HEAD"))
         has_timed_out = False

@@ -18,7 +18,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 import urllib3
-from urllib3.exceptions import HTTPError, ProtocolError, ReadTimeoutError
+from urllib3.exceptions import HTTPError, ProtocolError, ReadTimeoutError, SSLError
 
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
 from provisioning.backends.engine.log_excerpt import MAX_BYTES, MAX_LINES
@@ -316,6 +316,14 @@ class Api:
 
     def _unreachable(self, error: HTTPError) -> RegionUnreachable:
         self._throttle.record_failure()
+        if isinstance(error, SSLError):
+            cause = error.args[0]
+            reason = getattr(cause, "verify_message", "") or getattr(cause, "reason", "") or "no known cause"
+            return RegionUnreachable(
+                f"TLS with the region's API server failed ({reason}). Check the server's address and the certificates "
+                "in the region's kubeconfig.",
+                internal=repr(error)[:300],
+            )
         return RegionUnreachable("The region is not responding.", internal=repr(error)[:300])
 
     def _raise_for_status(self, response: urllib3.BaseHTTPResponse, request: ApiRequest) -> None:

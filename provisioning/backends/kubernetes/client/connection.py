@@ -17,6 +17,7 @@ from kubernetes.config import load_incluster_config, load_kube_config
 from kubernetes.config.config_exception import ConfigException
 from yaml import YAMLError, safe_load
 
+from common.tls_clients import make_client_context
 from provisioning.backends.kubernetes.objects.values import value_at
 from provisioning.errors import RegionUnreachable
 
@@ -59,6 +60,9 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
         configuration.connection_pool_maxsize = 32
         configuration.retries = False
         http = RESTClientObject(configuration).pool_manager
+        if configuration.verify_ssl:
+            # The authorities of many older clusters fail the strict checks that urllib3 turns on with Python 3.13.
+            http.connection_pool_kw["ssl_context"] = make_client_context(configuration.ssl_ca_cert)
     except (ConfigException, YAMLError, OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise RegionUnreachable(
             "The credentials for this region cannot be read. Put its kubeconfig in FLOWPLANE_KUBECONFIG_DIR.",
