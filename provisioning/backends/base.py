@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Protocol, runtime_checkable
 from uuid import UUID
 
@@ -235,6 +235,14 @@ class HasCertificates(Protocol):
 
     def read_chain(self, cluster_id: UUID) -> bytes:
         """Return a cluster's certificate and that of its authority as PEM, or b"" if it has none."""
+
+
+@runtime_checkable
+class HasStartKeys(Protocol):
+    """A backend that knows the sealing keys of the releases that read them only at their start."""
+
+    def read_start_key(self, cluster_id: UUID, node_id: int, uptime: timedelta) -> str:
+        """Return the id of the first key that a running node was started with, or "" if that is not certain."""
 
 
 @runtime_checkable

@@ -26,7 +26,6 @@ class Migration(migrations.Migration):
                 ("fingerprints", models.JSONField(default=list)),
                 ("configured", models.JSONField(default=list)),
                 ("changed_at", models.DateTimeField(db_default=Now())),
-                ("rotated_at", models.DateTimeField(db_default=Now())),
                 ("attempted_at", models.DateTimeField(db_default=Now())),
                 ("checked_at", models.DateTimeField(null=True)),
                 ("due_at", models.DateTimeField(db_default=Now())),

@@ -18,10 +18,9 @@ class ClusterKeys(models.Model):
     uses = models.JSONField(default=list)
     # Those of all uses, so that the database can compare them with the settings.
     fingerprints = models.JSONField(default=list)
-    # The fingerprints in the settings at the last attempt, when any key changed, and when the first master key did.
+    # The fingerprints in the settings at the last attempt, and when any key last changed.
     configured = models.JSONField(default=list)
     changed_at = models.DateTimeField(db_default=Now())
-    rotated_at = models.DateTimeField(db_default=Now())
     attempted_at = models.DateTimeField(db_default=Now())
     # None until a check with those settings has succeeded.
     checked_at = models.DateTimeField(null=True)

@@ -10,14 +10,15 @@ from enum import StrEnum
 from typing import Any
 
 from django.conf import settings
-from django.db.models import F, QuerySet
+from django.db.models import Exists, F, OuterRef, Q, QuerySet
 
 from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
+from provisioning.domain.enums import BackupState
 from provisioning.domain.key_uses import KeyHolder
 from provisioning.domain.placement import format_minute
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, ClusterKeys
+from provisioning.models import Backup, Cluster, ClusterKeys
 from provisioning.monitoring import kept
 from provisioning.services.stores import cluster_keys
 from tenants.auth.session_store import count_earlier_sessions
@@ -116,10 +117,14 @@ def _list_encrypted() -> Iterator[Need]:
 
 
 def _list_unchecked(fingerprints: list[str]) -> Iterator[Need]:
-    checked = cluster_keys.select_attempted().exclude(checked_at=None)
+    # A backup that was under way during the check may have an earlier key, although its nodes have changed.
+    begun = Backup.objects.filter(cluster=OuterRef("pk"), created_at__lt=OuterRef("checked_at"))
+    has_completed_since = Q(state=BackupState.COMPLETED, finished_at__gt=OuterRef("checked_at"))
+    unread = begun.filter(Q(state=BackupState.PENDING) | has_completed_since)
+    checked = cluster_keys.select_attempted().exclude(checked_at=None).exclude(Exists(unread))
     if count := cluster_keys.select_with_data().exclude(pk__in=checked.values("pk")).count():
         for fingerprint in fingerprints:
-            yield fingerprint, f"Clusters that the clock process has not checked with these keys yet: {count:,}."
+            yield fingerprint, f"Clusters that are taking a backup, or were not checked with these keys yet: {count:,}."
 
 
 def _list_sessions() -> Iterator[Need]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
+from datetime import timedelta
 from functools import cached_property, partial
 from typing import Any
 from uuid import UUID
@@ -65,6 +66,7 @@ from provisioning.backends.kubernetes.observer import ClusterObserver
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.retained_volumes import list_all_volumes, list_claimed_volumes
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.start_keys import SEALING_KEYS, find_start_key
 from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
 from provisioning.backends.kubernetes.volumes import VolumeGrowth
 from provisioning.backends.kubernetes.workload import Workload, read_workload
@@ -139,6 +141,11 @@ class KubernetesBackend:
     def read_chain(self, cluster_id: UUID) -> bytes:
         """See `HasCertificates`. Takes one request."""
         return apply.key_pair_in(self._api.get(SECRET, namespace_of(cluster_id), TLS)).chain
+
+    def read_start_key(self, cluster_id: UUID, node_id: int, uptime: timedelta) -> str:
+        """See `HasStartKeys`. Takes one request."""
+        started_at = self._api.now - uptime
+        return find_start_key(self._api.get(SECRET, namespace_of(cluster_id), SEALING_KEYS), started_at)
 
     def list_warned(self) -> set[UUID]:
         """See `HasWarnings`. Takes one request for the whole region, and another for each 500 warnings."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 from uuid import UUID
 
@@ -324,6 +325,12 @@ class LocalBackend:
     def read_chain(self, cluster_id: UUID) -> bytes:
         """See `HasCertificates`."""
         return KeyPairFiles(self._region.cluster(cluster_id).tls).read().chain
+
+    @translate_os_errors()
+    def read_start_key(self, cluster_id: UUID, node_id: int, uptime: timedelta) -> str:
+        """See `HasStartKeys`."""
+        record = find_running(self._region.cluster(cluster_id).node(node_id))
+        return record.sealing_key_id if record else ""
 
     def inventory(self) -> Iterator[FoundCluster]:
         """See `ClusterBackend`. Scans the open files of every process."""

@@ -34,6 +34,7 @@ class EngineRecord:
     # Empty if it was started without a store, and None if the record is too old to say.
     store: str | None = None
     settings_digest: str = ""
+    sealing_key_id: str = ""
     cells: int = 1
 
     @classmethod
@@ -72,6 +73,7 @@ class EngineRecord:
                 is_single=record.get("replicas") == record.get("cells", 1) == 1,
                 cells=int(record.get("cells", 1)),
                 store=str(record["store"]) if "store" in record else None,
+                sealing_key_id=str(record.get("sealing_key_id", "")),
                 settings_digest=str(record.get("settings_digest", "")),
             )
         except (KeyError, TypeError, ValueError) as error:

@@ -16,6 +16,7 @@ from typing import Any
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.node import restore_from
+from provisioning.backends.engine.stores.encryption import derive_encryption_keys, first_key_id
 from provisioning.backends.engine.tls import Authority, load_authority
 from provisioning.backends.local import capacity
 from provisioning.backends.local.environment import build_environment
@@ -246,6 +247,7 @@ class EngineStarter:
             "cells": self.desired.size.cells,
             "store": self.settings.store.location if self.settings.store else "",
             "settings_digest": self.settings.start_digest,
+            "sealing_key_id": first_key_id(derive_encryption_keys(self.desired, self.settings.store)),
             "starts": previous.starts + 1 if previous else 1,
             "last_exit": previous.describe_exit(node) if previous else "",
         }

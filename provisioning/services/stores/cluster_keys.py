@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 from dataclasses import asdict, replace
-from datetime import datetime, timedelta
+from datetime import timedelta
 from functools import cached_property
 from uuid import UUID
 
@@ -15,7 +15,7 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
 from provisioning import executor, trust, workqueue
-from provisioning.backends.base import HasCertificates
+from provisioning.backends.base import HasCertificates, HasStartKeys
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.encryption import derive_key_id
 from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
@@ -107,8 +107,6 @@ def _begin_check(row: Cluster) -> ClusterKeys:
         cluster=row, defaults={"configured": configured, "configured_authority": authority}
     )
     record.attempted_at = database_now()
-    if record.configured[0] != configured[0]:
-        record.rotated_at = record.attempted_at
     if (record.configured, record.configured_authority) != (configured, authority):
         record.configured = configured
         record.configured_authority = authority
@@ -212,11 +210,11 @@ class _KeyCheck:
         if not self._is_running or row.region.unreachable_since is not None:
             return None
         figures = self._backend.read_figures(row.pk, node_id, cell_of(row.size, node_id))
-        if self._reloads_keys or figures.uptime_ms is None:
+        if self._reloads_keys or figures.uptime_ms is None or not isinstance(self._backend, HasStartKeys):
             return figures.sealing_key_ids
         # An earlier release does not report its keys, and has those from the time of its start.
-        started_at: datetime = self._now - figures.uptime_ms * MILLISECOND
-        return [self._current] if started_at > self._record.rotated_at else None
+        key_id = self._backend.read_start_key(row.pk, node_id, figures.uptime_ms * MILLISECOND)
+        return [key_id] if key_id else None
 
     def _check_backups(self, numbers: list[int]) -> Iterator[KeyUse]:
         for number in sorted(numbers):

@@ -84,7 +84,7 @@ def test_a_key_counts_as_needed_while_the_store_cannot_be_asked(cluster, region,
 
     check()
 
-    assert "has not checked with these keys yet: 1" in report_of(old).needs[0]
+    assert "not checked with these keys yet: 1" in report_of(old).needs[0]
 
 
 def test_a_suspended_cluster_keeps_its_need(cluster, old):
@@ -95,17 +95,24 @@ def test_a_suspended_cluster_keeps_its_need(cluster, old):
     assert report_of(old).needs == [f"Cluster {cluster.pk}: node 0. Keep the key until the cluster has been resumed."]
 
 
-@pytest.mark.parametrize(("uptime_ms", "needs_restart"), [(7_200_000, True), (1000, False)])
-def test_an_earlier_release_has_the_keys_of_its_start(cluster, region, uptime_ms, needs_restart):
+@pytest.mark.parametrize(("started_with", "needs_restart"), [("old", True), ("unknown", True), ("new", False)])
+def test_an_earlier_release_has_the_key_that_its_region_gave_it(cluster, region, old, started_with, needs_restart):
     Cluster.objects.update(release="1.8.0")
-    set_figures(region, cluster)
-    check()
-    ClusterKeys.objects.update(rotated_at=Now() - timedelta(hours=1))
-    set_figures(region, cluster, uptime_ms=uptime_ms)
+    key_ids = {"old": derive_key_id(old, cluster.pk), "new": derive_key_id(NEW, cluster.pk), "unknown": ""}
+    region.read_start_key = lambda *_: key_ids[started_with]
+    set_figures(region, cluster, uptime_ms=0)
 
     check()
 
     assert ClusterKeys.objects.get().needs_restart is needs_restart
+
+
+def test_a_backup_in_progress_may_need_any_key(backup, old):
+    Backup.objects.update(state=BackupState.PENDING)
+
+    check()
+
+    assert report_of(old).state is KeyState.NEEDED
 
 
 def test_the_first_check_after_an_upgrade_restarts_nothing(cluster, region, old):

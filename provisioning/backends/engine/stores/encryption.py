@@ -26,7 +26,12 @@ def derive_encryption_keys(desired: DesiredCluster, store: BackupStore | None) -
 
 def derive_key_id(master_key: str, cluster_id: UUID) -> str:
     """Return the id by which a cluster's engine names the key that it gets from this master key."""
-    return hmac.digest(_derive_key(master_key, cluster_id).encode(), b"key id", "sha256")[:KEY_ID_BYTES].hex()
+    return first_key_id(_derive_key(master_key, cluster_id))
+
+
+def first_key_id(keys: str) -> str:
+    """Return the id of the key that an engine with this list encrypts with, or "" if the list is empty."""
+    return keys and hmac.digest(keys.partition(",")[0].encode(), b"key id", "sha256")[:KEY_ID_BYTES].hex()
 
 
 def _derive_key(master_key: str, cluster_id: UUID) -> str:
