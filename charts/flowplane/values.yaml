@@ -159,8 +159,9 @@ edge:
   # As for web.
   minReadySeconds: 0
   stopDelaySeconds: 10
-  # For each pod: eight for each of the 4,000 clusters that a region admits. Allow 32 MiB of memoryMiB for each 1,000.
-  maxConnections: 32000
+  # For each pod: 0 means 1,000 for each 32 MiB of memoryMiB, or 4,000 if `resources` limits the memory instead.
+  # The default of 32,000 is eight for each of the 4,000 clusters that a region admits.
+  maxConnections: 0
   # For each pod too. A cluster gets fewer while the pod is crowded (docs/admin/kubernetes.md).
   maxConnectionsPerCluster: 2000
   # The DNS domain of the Kubernetes cluster's Services.

@@ -18,7 +18,7 @@
 {{- include "shared.validateRepository" (dict "repository" .Values.region.engineImage "at" "region.engineImage" "advice" "Each cluster's release is its tag.") -}}
 {{- include "flowplane.validateTrial" . -}}
 {{- if (.Values.edge).enabled -}}
-{{- if not (and .Values.edge.image .Values.edge.maxConnections .Values.edge.clusterDomain) -}}
+{{- if not (and .Values.edge.image .Values.edge.clusterDomain) -}}
 {{- fail "edge: has no defaults with --reuse-values. Use --reset-then-reuse-values." -}}
 {{- end -}}
 {{- if .Values.region.kubeconfigSecret -}}

@@ -1,5 +1,7 @@
 {{- if (.Values.edge).enabled }}
 {{- $edge := .Values.edge }}
+{{- $fitting := ternary (div (mul (int $edge.memoryMiB) 1000) 32) 4000 (empty (($edge.resources).limits).memory) }}
+{{- $connections := int ($edge.maxConnections | default $fitting) }}
 {{- $isStandalone := .Values.trial.standalone }}
 {{- $configuration := .Files.Get "files/edge.cfg" }}
 {{- if $isStandalone }}{{ $configuration = print $configuration "\n" (.Files.Get "files/trial-edge.cfg") }}{{ end }}
@@ -43,9 +45,9 @@ spec:
           env:
             - {name: EDGE_PORT, value: "26500"}
             - {name: CLUSTER_DOMAIN, value: {{ $edge.clusterDomain | quote }}}
-            - {name: MAX_CONNECTIONS, value: {{ int $edge.maxConnections | quote }}}
+            - {name: MAX_CONNECTIONS, value: {{ $connections | quote }}}
             - {name: CLUSTER_CONNECTIONS, value: {{ int ($edge.maxConnectionsPerCluster | default 2000) | quote }}}
-            - {name: TOTAL_CONNECTIONS, value: {{ add (int $edge.maxConnections) 700 | quote }}}
+            - {name: TOTAL_CONNECTIONS, value: {{ add $connections 700 | quote }}}
           ports:
             - {name: clients, containerPort: 26500, protocol: TCP}
             - {name: internal, containerPort: 26501, protocol: TCP}

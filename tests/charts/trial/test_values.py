@@ -112,3 +112,19 @@ def test_a_trial_can_do_without_network_policies(helm):
     objects = render(helm, merged(STANDALONE, {**off, "region": {"values": off}}))
 
     assert "NetworkPolicy" not in {obj["kind"] for obj in objects}
+
+
+@pytest.mark.parametrize(
+    ("edge", "connections"),
+    [
+        ({}, "32000"),
+        ({"memoryMiB": 256}, "8000"),
+        ({"resources": {"limits": {"memory": "256Mi"}}}, "4000"),
+        ({"maxConnections": 50}, "50"),
+    ],
+)
+def test_the_edges_connections_fit_its_memory(helm, edge, connections):
+    deployment = get_object(render(helm, merged(WITH_EDGE, {"edge": edge})), "Deployment", "edge")
+
+    (container,) = deployment["spec"]["template"]["spec"]["containers"]
+    assert {"name": "MAX_CONNECTIONS", "value": connections} in container["env"]
