@@ -42,7 +42,9 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def _watch(self, connection: psycopg.Connection[Any], steps: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
         """Pass on psycopg's steps. It resumes them several times a second, also if the socket is not ready."""
-        limit = HEALTH_CHECK_SECONDS if self._is_checking_health else STATEMENT_SECONDS.get(self.settings_dict["USER"])
+        # While a password is changed, the role has a second login with this suffix.
+        role = self.settings_dict["USER"].removesuffix("_next")
+        limit = HEALTH_CHECK_SECONDS if self._is_checking_health else STATEMENT_SECONDS.get(role)
         silent_seconds = 0.0
         try:
             awaited = next(steps)
