@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from contextlib import ExitStack, closing
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import uvloop
 from msgspec.structs import replace
@@ -33,6 +33,9 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.folder import DataFolder
 
 logger = logging.getLogger(__name__)
+
+# `State.now` before the first command. Counting keys from 1970 would use up most of a partition's range.
+_EMPTY_STATE_TIME: Final = 1
 
 
 def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: Settings, decision: Decision) -> None:
@@ -106,7 +109,7 @@ def _save_what_is_left(
         repeat_additions(state, max((it.partitions for it in known_states.by_partition.values()), default=0))
         # Without any record, the keys may have been given out at any time since this folder was created.
         created_at = int((folder.path / "node.lock").stat().st_mtime * 1000)
-        known_until = min(filter(None, (state.now, reported.time)), default=created_at)
+        known_until = next((time for time in (reported.time, state.now) if time > _EMPTY_STATE_TIME), created_at)
         state.last_key = max(state.last_key, reported.last_key) + count_keys_since(known_until) + count_lost_keys(0)
         mark_salvaged_outboxes(state.outboxes, folder.layout.partition_ids)
         # The gap in the history ends at the snapshot's time, and must cover all that may be lost.

@@ -15,6 +15,7 @@ from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
 
+MAX_SKIPPED_KEYS = 10**10
 RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
 
 
@@ -73,7 +74,7 @@ def test_a_cell_continues_only_after_a_decision(tmp_path, lost, replicas, has_co
 
         cluster.deploy(RECEIVE)
         new = start_order(cluster, lost, 2)
-        assert min(new) > lost_key
+        assert lost_key < min(new) < lost_key + MAX_SKIPPED_KEYS
         for order in (orders | new).values():
             cluster.publish("paid", order, message_id=order)
         assert cluster.wait_for_jobs("pay", orders | new).keys() == (orders | new).keys()
@@ -99,7 +100,7 @@ def test_the_history_and_the_settings_go_on_after_each_of_two_losses(tmp_path, h
             change_retention(days)
             keys += [cluster.create_on(2), cluster.create_on(1)]
 
-        assert keys[1] < keys[3] < keys[5]
+        assert keys[1] < keys[3] < keys[5] < keys[1] + 2 * MAX_SKIPPED_KEYS
         with ViewClient(cluster.nodes[1].port) as client:
             assert set(map(int, client.keys())) == {*keys[::2], keys[5]}
 
