@@ -1,4 +1,4 @@
-"""Cells of one real node each, in one process. Only clocks, randomness, sockets and log servers are replaced."""
+"""Cells of one real node each, in one process. `Cluster.list_replacements` has all that is not real."""
 
 import asyncio
 import logging
@@ -6,9 +6,11 @@ import random
 import re
 import tempfile
 from contextlib import ExitStack, contextmanager, nullcontext
+from functools import lru_cache
 from pathlib import Path
 from unittest.mock import patch
 
+from flowplane_engine.languages.bpmn.reader import restore_process
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.exchange import joining
 from flowplane_engine.node.gateway import node_handlers
@@ -34,6 +36,12 @@ CALL_SECONDS = 12
 MAX_CLOCK_OFFSET = 0.02
 
 _begin = Partition.begin
+_restore_process = lru_cache(maxsize=500)(restore_process)
+
+
+def _restore_once(xml, process_id, element_ids, *arguments, **options):
+    """Compiling the same models at each restart would take an eighth of a seed's time."""
+    return _restore_process(xml, process_id, tuple(element_ids), *arguments, **options)
 
 
 class SimulatedCapacity(Capacity):
@@ -161,6 +169,9 @@ class Cluster(logging.Handler):
             "os.fsync": lambda _: None,
             "asyncio.start_server": self.network.start_server,
             "asyncio.open_connection": self.network.open_connection,
+            "flowplane_engine.core.tables.process_versions.restore_process": _restore_once,
+            # Calls that look for a leader fifty times a second would take a fifth.
+            "flowplane_engine.node.gateway.leaders._PAUSE_SECONDS": 0.15,
             "flowplane_engine.support.idling.monotonic": loop.time,
             "flowplane_engine.node.partitions.single.PrivateLogs": MemoryLogs,
             "flowplane_engine.node.partitions.single.loading": nullcontext,

@@ -25,11 +25,12 @@ def describe_goal(simulated, real):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", type=int, default=5000, help="how many seeds to run")
+    parser.add_argument("--first", type=int, default=0, help="the seed to begin with")
     parser.add_argument("--seed", type=int, help="run only this one")
     parser.add_argument("--kinds", nargs="+", choices=KINDS, default=list(KINDS))
     parser.add_argument("--real-kills", type=int, help="compare the cost with that of this many real kills")
     arguments = parser.parse_args()
-    seeds = range(arguments.seeds) if arguments.seed is None else [arguments.seed]
+    seeds = range(arguments.first, arguments.first + arguments.seeds) if arguments.seed is None else [arguments.seed]
     # As in a node, frequent garbage collection would only waste time.
     gc.freeze()
     gc.set_threshold(50_000, 2, 2)

@@ -7,7 +7,7 @@ from tests.simulation.run import Run
 
 @pytest.mark.parametrize("seed", range(8))
 def test_cells_keep_the_guarantees(seed):
-    run = Run(seed, ["wait"])
+    run = Run(seed)
 
     violations = find_violations(run)
 
