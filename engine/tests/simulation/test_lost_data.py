@@ -93,3 +93,21 @@ def test_an_older_copy_that_reached_nobody_stops_for_good_when_it_does(lost, lat
         assert cell.node.problem == "majority_lost"
 
     simulate(scenario)
+
+
+@pytest.mark.parametrize(("append_seconds", "problem"), [(0, "majority_lost"), (3600, "")])
+def test_unknown_requests_prove_a_loss_only_to_a_leader_that_can_still_append(append_seconds, problem):
+    async def scenario(cluster):
+        sender, receiver = cluster.cells.values()
+        await deploy(cluster, ["job"])
+        # In a cell of several nodes, a later leader may have sent these requests.
+        receiver.node.first_replica.state.received[1] += 100
+        sender.node.first_replica.partition._is_replicated = True
+        sender.disk.delay = append_seconds
+
+        cluster.network.reset(1)
+        await asyncio.sleep(10)
+
+        return sender.node.problem
+
+    assert simulate(scenario) == problem

@@ -40,7 +40,7 @@ class CellExchange:
         watch_outages(node)
         assert node.relay is not None
         self._senders = {
-            replica.id: OutboxSender(node, replica, self._losses.note_divergence) for replica in node.replicas.values()
+            replica.id: OutboxSender(node, replica, self._losses.report_loss) for replica in node.replicas.values()
         }
         node.relay.senders = self._senders
         node.relay.receivers = self._receivers
@@ -73,7 +73,7 @@ class CellExchange:
         receiver = self._receivers[shipment.receiver]
         # A node of release 1.8.0 remembers no states, so only its shipments can reveal a loss.
         if receiver.reveals_loss(shipment):
-            self._losses.note_divergence(shipment.receiver)
+            await self._losses.report_loss(shipment.receiver)
         return encode(await receiver.receive(shipment))
 
     async def _flush(self, content: bytes) -> bytes:

@@ -77,7 +77,16 @@ class LossWatch:
                     continue
             await asyncio.sleep(_RECHECK_SECONDS)
 
-    def note_divergence(self, partition: int) -> None:
+    async def report_loss(self, partition: int) -> None:
+        """Stop, because another cell knows requests that a leader's state lacks.
+
+        Raises:
+            Unavailable: another node has taken over unnoticed, which explains those requests.
+        """
+        await self._node.replicas[partition].partition.wait_for_disk()
+        self._note_divergence(partition)
+
+    def _note_divergence(self, partition: int) -> None:
         """Stop until a person decides, because a log has gone on without records that it once had."""
         known = self._known.find(partition)
         position = self._node.replicas[partition].log.last_position + _UNREACHABLE_POSITIONS
@@ -113,7 +122,7 @@ class LossWatch:
         doubts = self._list_doubts()
         for partition in doubts:
             if await self._has_diverged(node.replicas[partition], doubts[partition]):
-                self.note_divergence(partition)
+                self._note_divergence(partition)
                 return
         if doubts:
             await node.confirm_ends()

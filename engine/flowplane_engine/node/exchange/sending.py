@@ -19,7 +19,7 @@ from flowplane_engine.node.partitions.relay import DELIVERY_SECONDS
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.partitions.replica import Replica
@@ -48,7 +48,7 @@ class _Shipping:
 class OutboxSender:
     """Keeps one shipment to each receiver in flight, so the requests of a busy partition share a shipment."""
 
-    def __init__(self, node: Node, replica: Replica, report_loss: Callable[[int], None]) -> None:
+    def __init__(self, node: Node, replica: Replica, report_loss: Callable[[int], Awaitable[None]]) -> None:
         """`report_loss` gets this partition if a receiver knows requests that its log lacks."""
         self._report_loss = report_loss
         self._cells = node.cells
@@ -195,7 +195,7 @@ class OutboxSender:
         receiver = shipment.receiver
         outbox = engine.state.outboxes[receiver]
         if receipt.received > outbox.sent and Renumber() not in outbox.pending:
-            self._report_loss(shipment.sender)
+            await self._report_loss(shipment.sender)
             raise NotLeader
         # Higher numbers in the receipt may be those of requests that a salvage has discarded.
         partition.execute(engine.confirm_delivery, receiver, shipment.after + len(shipment.requests))
