@@ -753,11 +753,16 @@ class Engine:
         """Take some keys from a list, delete their buffered messages, and return how many were deleted."""
         count = 0
         may_go_on = start_slice(self._tokens)
+        taken = set()
         while keys and may_go_on():
             key = keys.pop()
+            taken.add(key)
             if self.state.find_message(key):
                 self._tokens.emit(MessageExpired(key, is_deleted=True))
                 count += 1
+        if self.state.holds:
+            self._catcher.turns.drop_messages(taken)
+            self._execution.run()
         return count
 
     def broadcast_signal(self, name: str, variables: bytes = NO_VARIABLES) -> int:

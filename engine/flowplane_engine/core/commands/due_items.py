@@ -211,6 +211,7 @@ class DueItems:
                 if excess := self._sizes.find_excess(wait.owner):
                     self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
                 else:
+                    self._tokens.moments.resume(wait.owner, key)
                     self._tokens.steps.append((wait.owner, wait.step))
             case ConditionSubscription():
                 self._tokens.emit(ConditionScheduled(key, 0))

@@ -182,6 +182,7 @@ class Execution:
         if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
             due = self._state.now + self._tokens.budgets.memory_limits.pause_ms
             self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
+            self._tokens.moments.postpone(instance, self._state.last_key)
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
         savepoint = take_savepoint(self._tokens)

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.flow.race_facts import find_race_facts
 from flowplane_engine.core.records.events import BranchEnded, JobCreated, TimerRepeated
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.tables.instances import PostponedStep, Timer
+from flowplane_engine.core.tables.topics import discard
 from flowplane_engine.languages.bpmn.graph import TimerKind
 
 if TYPE_CHECKING:
@@ -18,7 +20,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.core.tables.instances import ElementInstance, SignalSubscription, Timer
+    from flowplane_engine.core.tables.instances import ElementInstance, SignalSubscription
 
 # A shorter delay cannot be told from a difference between two clocks.
 PUNCTUAL_MS: Final = 1000
@@ -50,6 +52,8 @@ class Moments(dict[int, Moment]):
     def __init__(self, state: State, emit: Callable[[Event], None]) -> None:
         self._state = state
         self._emit = emit
+        # The moments of postponed steps, by the keys of their trees and their own.
+        self._postponed: dict[int, dict[int, Moment]] = {}
         # The timers that count from the past, each with its delay.
         self._backdated: list[tuple[Timer, int]] = []
 
@@ -65,12 +69,10 @@ class Moments(dict[int, Moment]):
         return self._state.now - time >= PUNCTUAL_MS
 
     def find_timer_start(self, owner: ElementInstance) -> int:
-        """Return from when an instance's new timers count. Workers and people always get their full time."""
+        """Return from when an instance's new timers count."""
         state = self._state
         moment = self.get(owner.root.key)
         if moment is None or not (state.outboxes and moment.backdates_timers and self.is_late(moment.time)):
-            return state.now
-        if owner.element.index in find_race_facts(owner.element.process).working:
             return state.now
         return moment.time
 
@@ -96,7 +98,57 @@ class Moments(dict[int, Moment]):
                 if timer.key in state.waits and (timer.owner.root.key in working or self._would_spin(timer, delay)):
                     self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
             self._backdated.clear()
+        if state.outboxes and any(self.is_late(moment.time) for moment in self.values()):
+            for event in events:
+                if type(event) is JobCreated and (new_job := state.waits.get(event.key)) is not None:
+                    self._extend_deadlines(new_job.owner)
         self.clear()
+
+    def _extend_deadlines(self, instance: ElementInstance) -> None:
+        """Give the job behind a late message the time that it would have had, in scopes that wait for nothing else."""
+        now = self._state.now
+        moment = self.get(instance.root.key)
+        if moment is None or moment.is_of_timer:
+            return
+        scope = instance.parent
+        while scope is not None and scope.child_count == 1:
+            for wait in scope.waits:
+                if isinstance(wait, Timer) and moment.time < wait.due <= now:
+                    self._emit(TimerRepeated(wait.key, wait.due + now - moment.time, wait.repetitions))
+            scope = scope.parent
+
+    def postpone(self, instance: ElementInstance, step_key: int) -> None:
+        """Remember a late moment for a step that is postponed. A new leader runs that step at the present time."""
+        moment = self.get(instance.root.key)
+        if moment is not None and self._state.outboxes and self.is_late(moment.time):
+            self._postponed.setdefault(instance.root.key, {})[step_key] = moment
+
+    def resume(self, instance: ElementInstance, step_key: int) -> None:
+        """Continue the moment of a postponed step."""
+        root_key = instance.root.key
+        if moment := self._postponed.get(root_key, {}).get(step_key):
+            self[root_key] = moment
+            discard(self._postponed, root_key, step_key)
+
+    def find_postponed_time(self, root_key: int) -> int:
+        """Return the time of a tree's first late step that will run soon, or 0. Forget those that will not."""
+        while steps := self._postponed.get(root_key):
+            step_key, moment = next(iter(steps.items()))
+            step = self._state.find_wait(step_key)
+            if isinstance(step, PostponedStep) and not self._state.is_held(step.owner):
+                return moment.time
+            discard(self._postponed, root_key, step_key)
+        return 0
+
+    def list_postponed_times(self) -> list[int]:
+        """Return `find_postponed_time` for all trees."""
+        return [self.find_postponed_time(root_key) for root_key in list(self._postponed)]
+
+    def find_cycle_time(self, timer: Timer) -> int:
+        """Return the time after which a cycle repeats. A short one makes up for the repetitions that it has missed."""
+        if 0 < timer.repetitions <= _MAX_MISSED_ROUNDS:
+            return self.find_timer_start(timer.owner)
+        return self._state.now
 
     def forget_after(self, last_key: int) -> None:
         """Forget the trees and timers with later keys, which were rolled back."""

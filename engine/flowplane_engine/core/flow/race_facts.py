@@ -10,7 +10,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior, Element, EventType, 
 
 _PUBLISHED: Final = (EventType.MESSAGE, EventType.SIGNAL)
 _DISRUPTIVE: Final = (EventType.TERMINATE, EventType.ERROR, EventType.ESCALATION, EventType.SIGNAL)
-_WORKING: Final = (Behavior.JOB, Behavior.CALL, Behavior.AD_HOC)
+_PROPAGATED: Final = (EventType.ERROR, EventType.ESCALATION)
 
 
 class RaceFacts(NamedTuple):
@@ -18,13 +18,13 @@ class RaceFacts(NamedTuple):
 
     Attributes:
         listens: an instance may wait for a message or signal, itself or in a process that it calls.
-        disruptive: the elements whose token can go on to end a parallel branch.
-        working: the elements in which a worker or a person may have something to do.
+        disruptive: the elements whose token can go on to end a parallel branch, or to decide by its variables.
+        last_joins: for an element, the joins behind which its token can end the branches that do not meet there.
     """
 
     listens: bool
     disruptive: frozenset[int]
-    working: frozenset[int]
+    last_joins: dict[int, set[int]]
 
 
 _facts: WeakKeyDictionary[Process, RaceFacts] = WeakKeyDictionary()
@@ -35,12 +35,8 @@ def find_race_facts(process: Process) -> RaceFacts:
     facts = _facts.get(process)
     if facts is None:
         elements = [process.root, *filter(None, process.elements)]
-        working = _add_scopes([it for it in elements if it.behavior in _WORKING or it.listeners])
-        facts = RaceFacts(
-            listens=any(map(_listens, elements)),
-            disruptive=frozenset(element.index for element in _find_disruptive(elements)),
-            working=frozenset(element.index for element in working),
-        )
+        disruptive, last_joins = _find_disruptive(elements)
+        facts = RaceFacts(any(map(_listens, elements)), frozenset(it.index for it in disruptive), last_joins)
         _facts[process] = facts
     return facts
 
@@ -49,22 +45,27 @@ def _listens(element: Element) -> bool:
     return element.call is not None or any(it.event and it.event.type in _PUBLISHED for it in element.catches)
 
 
-def _add_scopes(elements: list[Element]) -> set[Element]:
-    """Return some elements together with all that are around them."""
-    found = set()
-    while elements:
-        element = elements.pop()
-        found.add(element)
-        if element.scope is not None and element.scope not in found:
-            elements.append(element.scope)
-    return found
-
-
-def _find_disruptive(elements: list[Element]) -> set[Element]:
-    """Search backwards from what ends other tokens. A join stops the search, because it waits for those tokens."""
+def _find_disruptive(elements: list[Element]) -> tuple[set[Element], dict[int, set[int]]]:
+    """Search backwards from what ends other tokens, and return `disruptive` and `last_joins`."""
     if any(element.has_conditions for element in elements):
         # Any write of a variable may trigger a conditional event.
-        return set(elements)
+        return set(elements), {}
+    predecessors = _find_predecessors(elements)
+    catches_throws = any(it.event and it.event.type in _PROPAGATED for element in elements for it in element.catches)
+    ending = [it for it in elements if _ends_others(it) or (catches_throws and it.call is not None)]
+    found = _search_back(ending, predecessors, stops_at_joins=True)
+    last_joins: dict[int, set[int]] = {}
+    for join in found:
+        if join.behavior is Behavior.JOIN:
+            for element in _search_back([join], predecessors, stops_at_joins=False):
+                last_joins.setdefault(element.index, set()).add(join.index)
+    # The condition behind a timer may read what a message in another branch writes.
+    deciding = [it for it in elements if any(flow.condition is not None for flow in it.outgoing)]
+    before_conditions = _search_back(deciding, predecessors, stops_at_joins=True)
+    return found | {it for it in before_conditions if it.event and it.event.type is EventType.TIMER}, last_joins
+
+
+def _find_predecessors(elements: list[Element]) -> defaultdict[Element | None, list[Element]]:
     predecessors: defaultdict[Element | None, list[Element]] = defaultdict(list)
     for element in elements:
         successors = [flow.target for flow in element.outgoing] + element.catches
@@ -76,13 +77,19 @@ def _find_disruptive(elements: list[Element]) -> set[Element]:
                 successors += [flow.target for flow in scope.outgoing]
         for successor in (*successors, element.start, element.body):
             predecessors[successor].append(element)
+    return predecessors
+
+
+def _search_back(
+    pending: list[Element], predecessors: defaultdict[Element | None, list[Element]], *, stops_at_joins: bool
+) -> set[Element]:
     found = set()
-    pending = list(filter(_ends_others, elements))
     while pending:
         element = pending.pop()
-        if element not in found and element.behavior is not Behavior.JOIN:
+        if element not in found:
             found.add(element)
-            pending += predecessors[element]
+            if not (stops_at_joins and element.behavior is Behavior.JOIN):
+                pending += predecessors[element]
     return found
 
 

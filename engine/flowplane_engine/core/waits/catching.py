@@ -264,7 +264,7 @@ class EventCatcher:
 
     def fire_timer(self, timer: Timer) -> None:
         """Fire a due timer and schedule its next repetition."""
-        self._tokens.emit(find_repetition(timer, self._state.now) or WaitEnded(timer.key))
+        self._tokens.emit(find_repetition(timer, self._tokens.moments.find_cycle_time(timer)) or WaitEnded(timer.key))
         self.turns.dismiss(timer.key)
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
 

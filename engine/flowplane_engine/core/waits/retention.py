@@ -147,6 +147,7 @@ class Retention:
             self._oldest_received = None
         # A stopped tree may wait for a person for weeks, and must not make all partitions keep everything.
         times = [hold.time for key, hold in state.holds.items() if not is_stopped(state, key)]
+        times += self._tokens.moments.list_postponed_times()
         times += [postponed.signal.sent_at for postponed in state.signals]
         for outbox in state.outboxes.values():
             times += map(_read_time, outbox.pending)

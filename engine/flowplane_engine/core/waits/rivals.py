@@ -43,7 +43,10 @@ def list_rivals(wait: Rival) -> list[Rival]:
         else:
             parallel.append(other)
     if parallel and not _is_disruptive(wait):
-        parallel = [other for other in parallel if shares_key(wait, other) or _is_disruptive(other)]
+        joins = _find_last_joins(wait)
+        parallel = [
+            it for it in parallel if shares_key(wait, it) or _is_disruptive(it) or _find_last_joins(it) != joins
+        ]
     return rivals + parallel
 
 
@@ -68,6 +71,18 @@ def _is_disruptive(wait: Rival) -> bool:
         element = caller.element
         caller = caller.process_instance.parent
     return True
+
+
+def _find_last_joins(wait: Rival) -> set[tuple[int, int]]:
+    """Return the `last_joins` of a wait and of its callers, each with the key of its process."""
+    elements = [wait.element]
+    inner = wait.owner
+    while (caller := inner.process_instance.parent) is not None:
+        elements.append(caller.element)
+        inner = caller
+    return {
+        (it.process.key, join) for it in elements for join in find_race_facts(it.process).last_joins.get(it.index, ())
+    }
 
 
 def _list_waits(top: ElementInstance, *, is_complete: bool) -> Iterator[Rival]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.race_facts import find_race_facts
-from flowplane_engine.core.records.events import Arrival, ArrivalHeld, HoldEnded, HoldReleased, TimerHeld
+from flowplane_engine.core.records.events import Arrival, ArrivalHeld, ArrivalTaken, HoldEnded, HoldReleased, TimerHeld
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
 
 _RETRY_MS: Final = 1000
+_CATCH_UP_MS: Final = 60_000
 # A hold waits for a rival's key, for a partition's number, or for this, which stands for the next retry.
 _RETRY: Final = 0
 
@@ -55,6 +56,7 @@ class Turns:
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
         self._retry_at = 0
+        self._catching_up_since: dict[int, int] = {}
         self._pauses_changed_at = self._state.pauses_changed_at
 
     def should_raise_format(self) -> bool:
@@ -146,6 +148,22 @@ class Turns:
         self._tokens.emit(ArrivalHeld(receiver.key, receiver.owner.key, arrival))
         self.wake(receiver.key)
 
+    def drop_messages(self, message_keys: set[int]) -> None:
+        """Drop the held copies of deleted messages, which would otherwise be delivered or buffered again."""
+        for key, hold in list(self._state.holds.items()):
+            kept = [it for it in hold.arrivals if not _is_among(it, message_keys)]
+            if len(kept) == len(hold.arrivals):
+                continue
+            while key in self._state.holds:
+                self._tokens.emit(ArrivalTaken(key))
+            for arrival in kept:
+                self._tokens.emit(ArrivalHeld(key, hold.owner_key, arrival))
+            self.woken[key] = None
+            self.wake(key)
+            if isinstance(subscription := self._state.find_wait(key), MessageSubscription):
+                # It has passed over the later messages while it held this one.
+                self._tokens.new_subscriptions.append(subscription)
+
     def is_early(self, receiver: Receiver, arrival: Arrival) -> bool:
         """Return whether an arrival must wait. If so, its subscription is woken when that may have changed."""
         content = arrival.content
@@ -176,6 +194,17 @@ class Turns:
     # What comes first -------------------------------------------------------------------------------------------------
 
     def _must_wait(self, wait: Rival, turn: Turn, *, is_own_rival: bool = False) -> bool:
+        if isinstance(wait, Timer) and not self._is_released(wait):
+            now = self._state.now
+            is_catching_up = 0 < self._tokens.moments.find_postponed_time(wait.owner.root.key) < wait.due
+            # An endless loop must not hold the timer that ends it.
+            if (
+                is_catching_up
+                and self._catching_up_since.setdefault(wait.key, now) > now - _CATCH_UP_MS
+                and self._can_hold()
+            ):
+                self._blocked[_RETRY][wait.key] = None
+                return True
         rivals = list_rivals(wait)
         if is_own_rival:
             rivals.append(wait)
@@ -311,6 +340,7 @@ class Turns:
         state = self._state
         if not state.holds:
             self._blocked.clear()
+            self._catching_up_since.clear()
             self.progress.wanted.clear()
         elif state.now >= self._retry_at:
             self._retry_at = state.now + _RETRY_MS
@@ -326,3 +356,7 @@ class Turns:
         self.ready.update(self.woken)
         self.woken.clear()
         self.progress.ask_wanted()
+
+
+def _is_among(arrival: Arrival, message_keys: set[int]) -> bool:
+    return isinstance(arrival.content, DeliverMessage) and arrival.content.message_key in message_keys

@@ -309,3 +309,66 @@ def test_an_instance_that_a_message_has_started_can_migrate():
     cluster.do(HOME, "migrate_instance", key, state.latest["process"].key, {})
 
     assert state.instances[key].element.process.version == 2
+
+
+_TIMER = b.catch("t", DEADLINE)
+_MANY_STEPS = b.task("many", content=b.loop("=for i in 1..3000 return i", sequential=True))
+_CHECK = (b.exclusive("check", default="no"), b.when("=paid = true"), b.end("shipped"))
+_REMINDERS = b.boundary("remind", "pay", b.timer(cycle="R3/PT10S"), interrupting=False)
+# Each model, and the seconds between its messages A and B.
+INDIRECT_RACES = {
+    "a condition in another branch": (
+        model(b.parallel("fork"), b.catch("a", A), ["fork", _TIMER, *_CHECK], ["check", b.flow("no"), b.end()]),
+        3,
+    ),
+    "a termination behind a join": (
+        model(
+            *(b.parallel("fork"), b.catch("a", A), b.parallel("join"), b.end("stop", b.terminate())),
+            *(["fork", b.catch("b", B), "join"], ["fork", _TIMER]),
+        ),
+        3,
+    ),
+    "a called process": (model(b.catch("a", A), *limit(b.call("call", "child")), b.end()), 40),
+    "postponed steps": (model(b.catch("a", A), _MANY_STEPS, *race("one", B)), 8),
+    "reminders": (model(b.receive_task("pay", B), [_REMINDERS]), 40),
+}
+
+
+@pytest.mark.parametrize("name", INDIRECT_RACES)
+def test_an_outage_decides_no_indirect_race(name):
+    file, seconds = INDIRECT_RACES[name]
+
+    def walk(cut_off):
+        cluster, _ = begin(model(b.catch("b", B), process_id="child"), file)
+        cluster.cut_off = cut_off
+        cluster.publish("A", KEY, {"paid": True})
+        cluster.run(seconds)
+        cluster.publish("B", KEY, ttl=5)
+        cluster.run(60)
+        cluster.recover()
+        cluster.run(30)
+        return sorted(cluster.path)
+
+    assert walk({HOME}) == walk(set())
+
+
+@pytest.mark.parametrize(("seconds", "is_late"), [(18, False), (19, True)])
+def test_a_job_behind_a_late_message_gets_what_was_left_of_its_scopes_deadline(seconds, is_late):
+    cluster, _ = miss_payment(model(*limit(b.subprocess("all", b.start("s"), b.catch("a", A), b.service_task("work")))))
+
+    cluster.recover()
+    cluster.run(seconds)
+
+    assert ("all-late" in cluster.path) == is_late
+
+
+def test_a_deleted_message_does_not_return_from_its_hold():
+    cluster, key = begin(model(*race("one", A), ["one", b.catch("go", GO)]), partition=HOME)
+    cluster.down = {AWAY}
+    cluster.run(30)
+    message_key = cluster.do(HOME, "publish_message", "A", KEY, b'{"secret": 1}')
+
+    cluster.do(HOME, "delete_messages", [message_key])
+    cluster.do(HOME, "cancel_instance", key)
+
+    assert b"secret" not in cluster.leaders[HOME].snapshot()

@@ -4,6 +4,7 @@ import asyncio
 import json
 from urllib.parse import urlencode
 
+from flowplane_engine.core.waits.retention import ROUND_MS
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import CellMap, refuse_without
 from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, Response, ViewSettings
@@ -117,6 +118,12 @@ class CellScenario(Partitions):
 
     def fail(self, partition, job_type, message):
         self.do(partition, "fail_job", self.take(partition, job_type), 0, 0, message)
+
+    def drop_expired_messages(self):
+        """Expired messages stay for two rounds of questions and answers between the partitions."""
+        for _ in range(6):
+            self.wait(ROUND_MS // 1000)
+            self.settle()
 
     def pass_minutes(self, count):
         """Let the views search for stalls after each minute."""

@@ -5,7 +5,6 @@ import asyncio
 import pytest
 from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
-from flowplane_engine.core.waits.retention import ROUND_MS
 from flowplane_engine.view.actions.erasure import cleanings, deletions
 from flowplane_engine.view.history.retention import delete_instances
 from tests.core.partitions import key_at
@@ -47,10 +46,7 @@ def list_message_states(shop, views, cell):
     """A message counts as late only if the view still recognizes its key."""
     for order in ERASED, KEPT:
         shop.publish("paid", order)
-    # Expired messages stay for two rounds of questions and answers.
-    for _ in range(6):
-        shop.wait(ROUND_MS // 1000)
-        shop.settle()
+    shop.drop_expired_messages()
     views.follow()
     return [state for (state,) in views.views[cell].database.execute("SELECT state FROM messages ORDER BY key")]
 

@@ -85,6 +85,7 @@ def test_mistyped_keys_are_compared_with_the_subscriptions_of_other_cells(shop):
         shop.settle()
         shop.publish("paid", key_at(home, 4))
         shop.wait(1)
+    shop.drop_expired_messages()
     (stall,) = shop.compare("stalls")["items"]
     assert stall["count"] == 3
     assert f"“{key_at(2, 4)}” was sent, and “{key_at(2, 4).upper()}” is awaited" in stall["explanation"]
