@@ -95,7 +95,9 @@ def _find_excess(run):
 
 
 def _find_stalls(run):
-    is_too_small = any(count_room(it.limit, it.limit) < run.layout.partitions for it in run.limit_changes)
+    # Without the first cell, no share moves between another cell's partitions, so each of them needs its own.
+    needed = run.layout.partitions - run.layout.cell_size + 1 if run.lost_cell == 1 else run.layout.cells
+    is_too_small = any(count_room(it.limit, it.limit) < needed for it in run.limit_changes)
     for partition, is_accepted in run.new_work.items():
         if not is_accepted:
             yield f"The healthy partition {partition} refuses new instances."
