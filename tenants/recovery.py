@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from allauth.account.models import EmailAddress
 from django.db import transaction
+from django.db.models import Q
 
 from tenants.models import AddressLoss, FormerAddress, User
 from tenants.scoping import acting_as
@@ -19,12 +20,12 @@ def confirmed_addresses(user: User) -> list[str]:
 def may_recover(user: User, address: str) -> bool:
     """Return whether whoever reads this mailbox may get into the account.
 
-    An unconfirmed address of a confirmed account may be mistyped, and a renamed member's may have a new holder.
+    An unconfirmed address of a confirmed account may be mistyped, and a member's former one may have a new holder.
     """
     address = address.lower()
     if address not in (confirmed_addresses(user) or [user.email.lower()]):
         return False
     with acting_as(user.pk):
-        return not FormerAddress.objects.filter(
-            account_id=user.pk, address=address, reason=AddressLoss.RENAMED
-        ).exists()
+        has_passed_on = Q(reason__in=(AddressLoss.LEFT, AddressLoss.DELETED), reused_at__isnull=False)
+        lost = FormerAddress.objects.filter(Q(reason=AddressLoss.RENAMED) | has_passed_on)
+        return not lost.filter(account_id=user.pk, address=address).exists()

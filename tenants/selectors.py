@@ -10,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import BooleanField, Count, F, Prefetch, Q, QuerySet, Value
+from django.db.models import BooleanField, Count, Exists, F, OuterRef, Prefetch, Q, QuerySet, Value
 from django.db.models.expressions import RawSQL
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
@@ -18,7 +18,16 @@ from django.utils import timezone
 from common.errors import InvalidRequest, NotFound
 from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
-from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, MemberGroup, Membership, Organization
+from tenants.models import (
+    AuditEvent,
+    Credential,
+    CredentialSecret,
+    FormerAddress,
+    Invitation,
+    MemberGroup,
+    Membership,
+    Organization,
+)
 from tenants.paging import MAX_LIMIT, Page, Slice, slice_newest_first
 from tenants.roles import Permission, Role, grantable_with
 
@@ -232,10 +241,14 @@ def presented_invitation(token: str) -> InvitationDetail:
     return InvitationDetail(row.organization.name, row.email, row.role, invitation_state(row), row.expires_at)
 
 
-def invitation_tokens_of(actor: Actor) -> list[str]:
+def invitation_tokens_of(actor: Actor, *, has_link: bool = False) -> list[str]:
     """Return the tokens of pending invitations to the user's confirmed addresses, newest first. One query."""
     addresses = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True).values("email")
     pending = Invitation.objects.filter(email__in=addresses, accepted_at=None, revoked_at=None, expires_at__gt=Now())
+    if not has_link:
+        # A former member's address may have a new holder, so only the mail reveals such an invitation.
+        former = FormerAddress.objects.filter(account_id=actor.principal_id, address=OuterRef("email"))
+        pending = pending.exclude(Exists(former.filter(organization=OuterRef("organization"))))
     # An invitation whose pepper was removed has no valid token.
     return [tokens.token_of(row) for row in pending.order_by("-created_at") if tokens.find_invitation_pepper(row)]
 

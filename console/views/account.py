@@ -73,7 +73,9 @@ def organization_switch(request: HttpRequest, _actor: Actor) -> HttpResponse:
 @no_store
 def invitation(request: HttpRequest, token: str) -> HttpResponse:
     """Show an invitation, with or without sign-in. This changes nothing, because mail scanners follow links."""
-    is_own = request.user.is_authenticated and token in selectors.invitation_tokens_of(auth.actor_of(request))
+    is_own = request.user.is_authenticated and token in selectors.invitation_tokens_of(
+        auth.actor_of(request), has_link=True
+    )
     detail = selectors.presented_invitation(token)
     context = {"invitation": detail, "is_own": is_own, "refusal": sign_up.refusal(detail.email, is_invited=True)}
     return render(request, "console/invitation.html", context)

@@ -55,8 +55,10 @@ def invite_member(
     organization = lock_organization(actor.organization)
     end_lapsed_grants(organization.pk)
     _require_new_address(organization, address)
-    # Its previous holder must not find the invitation in their account.
-    free_address(actor, organization.pk, address, after=[AddressLoss.DELETED])
+    if not free_address(actor, organization.pk, address, after=[AddressLoss.DELETED]):
+        # The invited person must not reset the password of the previous holder's account.
+        deleted = former_addresses(organization.pk).filter(address=address, reason=AddressLoss.DELETED)
+        deleted.filter(reused_at=None).update(reused_at=Now())
     require_seat(organization, member_limit, pending=pending_invitations(organization.pk).count())
     expires_at = database_now() + INVITATION_LIFETIME
     invitation = Invitation(

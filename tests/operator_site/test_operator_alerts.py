@@ -157,6 +157,7 @@ def break_rows(person):
     rows["cluster_key"] = ClusterKeys.objects.create(cluster=other, fingerprints=["removed"]).cluster
     rows["unverified"] = update(region, unverified_releases=["1.99.0"])
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
+    rows["broker"] = rows["authority"]
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
     rows["notice"] = Announcement.objects.create(text="Unreachable", is_draft=True, is_automatic=True)
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
@@ -173,6 +174,7 @@ def scrape(client):
 @pytest.mark.product
 def test_each_alert_has_a_tile_a_filter_and_a_metric(site, alice, region, settings, tmp_path, monkeypatch):
     monkeypatch.setattr(workqueue, "is_watched", lambda slug: slug == "old")
+    monkeypatch.setattr(workqueue, "find_broker_problem", lambda: "Redis is unavailable")
     Plan.objects.update(max_clusters=20)
     Region.objects.exclude(pk="pretend").delete()
     rows = break_engines(alice, region) | break_rows(alice)

@@ -183,6 +183,7 @@ def test_a_rename_from_an_earlier_release_is_completed(ada, directory):
     assert accounts_reset_by(ADA) == []
     directory.add(ADA)
     assert member(NEW) == ada.membership
+    assert OutgoingMail.objects.filter(kind=MailKind.ADDRESS_CHANGED, address=NEW).exists()
 
 
 def test_a_closure_erases_the_former_address_too(ada, rename):
@@ -201,3 +202,22 @@ def test_the_time_of_the_last_change_finds_users_and_groups(directory):
     for kind, expected in (("Users", changed), ("Groups", group)):
         found = directory.send("GET", kind, filter=f'meta.lastModified gt "{since}"')["Resources"]
         assert [f"{kind}/{it['id']}" for it in found] == [expected]
+
+
+@pytest.mark.parametrize("is_invited", [True, False])
+def test_the_next_holder_cannot_reset_a_leavers_other_access(alice, elsewhere, directory, is_invited):
+    directory.send("DELETE", directory.add(ADA))
+    if is_invited:
+        services.invite_member(actor=alice.actor, email=ADA, role="viewer", member_limit=lambda _: 9)
+    else:
+        directory.add(ADA)
+    assert accounts_reset_by(ADA) == []
+
+
+def test_a_leaver_needs_the_mailed_link_of_an_invitation(alice, acorn, ada, browser):
+    ada.user.refresh_from_db()
+    session = browser(ada)
+    services.remove_member(actor=alice.actor, membership_id=ada.membership.pk)
+    _, token = make_invitation(acorn, email=ADA)
+    assert token not in session.get("/", follow=True).text
+    assert f"{token}/accept" in session.get(f"/invitations/{token}").text

@@ -49,7 +49,7 @@ def is_rename_pending(member: Membership) -> bool:
 def follow_rename(actor: Actor, member: Membership, *, former: str, address: str) -> str:
     """Give a member a new address in a verified domain. Return what prevents that, or "".
 
-    The former address opens nothing afterwards, even if the rename has to wait.
+    The former address opens nothing afterwards, even if the rename has to wait, unless the caller rolls back.
     """
     record_recovery(member, address)
     former = _find_former(member, former, address)
@@ -65,7 +65,7 @@ def follow_rename(actor: Actor, member: Membership, *, former: str, address: str
     record_arrival(member)
     if member.user.email != before:
         audit.record(actor, action="member.address_changed", target=member, changes={"email": (before, address)})
-    if is_news and outcome:
+    if outcome and (is_news or member.user.email != before):
         queue_mail(kind=MailKind.ADDRESS_CHANGED, address=address, user=member.user, subject_id=outcome)
     return obstacle
 
