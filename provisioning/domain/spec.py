@@ -301,6 +301,7 @@ class ObservedNode:
         run: tells its current process from its earlier ones; "" if no process of it is known to run.
         may_hold_only_copy: its memory may have records that no disk has, because its files or its log's are gone.
         lacks_disk: its volume is smaller than the desired size says.
+        data_format: the format of its data; 0 if it does not say.
     """
 
     node_id: int
@@ -328,6 +329,7 @@ class ObservedNode:
     run: str = ""
     may_hold_only_copy: bool = False
     lacks_disk: bool = False
+    data_format: int = 0
 
     @property
     def is_short(self) -> bool:

@@ -11,6 +11,7 @@ from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import OperationKind, PauseReason, StepKind
 from provisioning.domain.health import Health, NodeState, describe_missing
 from provisioning.domain.placement import format_minute
+from provisioning.domain.releases import data_format_of
 from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.domain.start_backoff import CellStarts
@@ -86,7 +87,22 @@ class Reconciliation:
     def is_rollout(self) -> bool:
         """Whether the open operation is an upgrade, downgrade or restore that can still be rolled back."""
         rollout = self.situation.rollout
-        return rollout is not None and not rollout.is_committed and declaration_of(self.situation.operation).is_rollout
+        if rollout is None or rollout.is_committed or self.has_lost_way_back:
+            return False
+        return declaration_of(self.situation.operation).is_rollout
+
+    @property
+    def has_lost_way_back(self) -> bool:
+        """Whether an upgrade must become final, because the previous release can no longer read the data.
+
+        Only a single node keeps a copy of its data from before the upgrade.
+        """
+        rollout = self.situation.rollout
+        if rollout is None or rollout.is_committed or not rollout.previous_release or self.desired.size.nodes == 1:
+            return False
+        written = max((node.data_format for node in self.observed.nodes), default=0)
+        # This Flowplane may not know which formats two later releases read.
+        return data_format_of(rollout.previous_release) < min(written, data_format_of(self.situation.release))
 
 
 def waiting_reason(situation: Situation) -> str:

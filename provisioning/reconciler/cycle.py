@@ -146,6 +146,8 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
             return results.converged(inputs, observed)
         if inputs.stall is not None:
             return _maintain_stalled(inputs, backend, observed, action, inputs.stall)
+        if inputs.with_observed(observed).has_lost_way_back:
+            return results.without_way_back(observed, action)
         if isinstance(action, RepairDrift):
             if result := _try_repair(inputs, backend, observed, is_leaving=is_leaving):
                 return result

@@ -31,6 +31,7 @@ from provisioning.planner import (
 )
 from provisioning.reconciler import delays
 from provisioning.services import ReconcileResult
+from provisioning.services.rollouts import END_FIELDS
 from provisioning.sql import MAX_WORKER_CRASHES
 
 
@@ -50,6 +51,11 @@ def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> Reconci
         waits_for=f"The undo window closes at {format_minute(until)}. Until then, the deletion can be undone.",
         due_in_seconds=min(seconds, (until - inputs.now).total_seconds()),
     )
+
+
+def without_way_back(observed: ObservedCluster, action: Action) -> ReconcileResult:
+    """Return the result that makes an upgrade final. The next reconciliation plans without a rollback."""
+    return ReconcileResult(observed, action, due_in_seconds=0.0, extra_fields=END_FIELDS)
 
 
 def waiting_message(action: Action, observed: ObservedCluster) -> str:

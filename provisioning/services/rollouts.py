@@ -24,7 +24,7 @@ START_FIELDS: Mapping[str, Any] = {
     "start_after": None,
 }
 
-_END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": None}
+END_FIELDS: Mapping[str, Any] = {"is_rolling_out": False, "rollout_deadline": None}
 
 
 def rolled_back_fields(operation: Operation) -> dict[str, Any]:
@@ -34,7 +34,7 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
     # The keys are the stored names from `audit.key_of`, which can differ from the field names.
     before = {name: pair[0] for name, pair in operation.changes.items()}
     if operation.kind != OperationKind.RESTORE_BACKUP:
-        return {"release_id": before["release"], "previous_release_id": None, **_END_FIELDS}
+        return {"release_id": before["release"], "previous_release_id": None, **END_FIELDS}
     # Only changed fields are recorded. The source is absent if the same backup was restored twice.
     names = {
         "data_epoch": "timeline",
@@ -42,7 +42,7 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
         "lifecycle": "lifecycle",
         "required_labels": "required_labels",
     }
-    return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
+    return {**{field: before[name] for name, field in names.items() if name in before}, **END_FIELDS}
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ def plan_interruption(row: Cluster) -> RolloutInterruption:
         return RolloutInterruption({})
     operation = find_undoable_rollout(row)
     if operation is None:
-        return RolloutInterruption({"previous_release_id": None, **_END_FIELDS})
+        return RolloutInterruption({"previous_release_id": None, **END_FIELDS})
     return RolloutInterruption(rolled_back_fields(operation), operation, _warn_of_discarded_work(row, operation))
 
 
@@ -122,5 +122,5 @@ def commit_rollout(row: Cluster) -> None:
         Fenced: another reconciliation or a new change has taken over.
     """
     leased = Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token)
-    if row.is_rolling_out and not leased.update(**_END_FIELDS):
+    if row.is_rolling_out and not leased.update(**END_FIELDS):
         raise Fenced("A newer change superseded this reconciliation.")

@@ -238,13 +238,14 @@ class NodeReport:
     data_loss: DataLoss | None = None
     unreachable_cells: tuple[int, ...] = ()
     has_monitors: bool | None = None
+    data_format: int = 0
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
         has_lost_records = self.status in (NodeStatus.LOG_LOST_RECORDS, NodeStatus.MAJORITY_LOST)
         node = replace(node, has_fault=self.status.is_fault, may_hold_only_copy=has_lost_records)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
-        node = replace(node, revoked_below_version=self.revoked_below_version)
+        node = replace(node, revoked_below_version=self.revoked_below_version, data_format=self.data_format)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, frozen_for=self.sealed_for, is_frozen=self.is_sealed, awaits_backup=awaits_backup)
 
@@ -303,6 +304,7 @@ class Node:
                 revoked_through=int(body["revoked_through"]) if "revoked_through" in body else None,
                 revoked_below_version=_read_revoked_version(body),
                 unaudited_changes=int(body.get("unaudited_changes", 0)),
+                data_format=int(body.get("format") or 0),
                 history=read_history(body),
                 damaged_backups=read_damaged_backups(body),
                 data_loss=DataLoss.from_json(body["data_loss"]) if body.get("data_loss") else None,

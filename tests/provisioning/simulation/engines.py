@@ -9,7 +9,7 @@ from enum import StrEnum, auto
 from provisioning.backends.engine.node import NodeReport, NodeStatus
 from provisioning.domain.cells import cell_of, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
-from provisioning.domain.releases import Feature, supports
+from provisioning.domain.releases import Feature, data_format_of, supports
 from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster
 
 START_SECONDS = 1.0
@@ -94,6 +94,8 @@ class Engine:
     needed_memory_mib: int = 0
     needed_disk_mib: int = 0
     open_partitions: int = 0
+    # By timeline. Several nodes raise it by themselves once all of them serve with a later release.
+    formats: dict[int, int] = field(default_factory=dict)
     frozen_for: int = 0
     awaits_backup: bool = False
     # By timeline.
@@ -111,6 +113,8 @@ class Engine:
             if supports(node.release, Feature.LIVE_REVOCATION):
                 node.revoked_through = max(it.revoked_through for it in (node, *peers))
                 node.revoked_below_version = max(it.revoked_below_version for it in (node, *peers))
+        if len(self.serving_nodes) == len(self.nodes) > 1:
+            self.formats[self.nodes[0].timeline] = min(data_format_of(node.release) for node in self.nodes.values())
         sizes = {node.settings.size for node in self.nodes.values() if node.responds}
         if len(sizes) == 1 and self._serves_cells(list_cells(size := sizes.pop())):
             self.open_partitions = size.partitions
@@ -175,6 +179,7 @@ class Engine:
             revoked_below_version=node.revoked_below_version if is_live else None,
             data_loss=self._loss_of(node_id),
             has_monitors=False,
+            data_format=self.formats.get(node.timeline, 0),
         )
 
     def _serves_cells(self, cells):

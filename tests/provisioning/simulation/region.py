@@ -9,7 +9,7 @@ from urllib.parse import parse_qs, urlsplit
 from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.node import NodeStatus, Transfer
-from provisioning.domain.releases import Feature, supports
+from provisioning.domain.releases import Feature, data_format_of, supports
 from provisioning.domain.spec import (
     Endpoint,
     NodeExit,
@@ -174,9 +174,8 @@ class SimulatedRegion(FakeRegion):
         node.starts += 1
         node.started_at = self.clock.seconds
         has_left_replicas = is_single and any(replicas > 1 for _, _, replicas in engine.logs)
-        node.has_crashed = (
-            node.fault is NodeFault.CRASH_LOOP or node.release == self.crashing_release or has_left_replicas
-        )
+        is_unreadable = has_left_replicas or data_format_of(node.release) < engine.formats.get(node.timeline, 0)
+        node.has_crashed = node.fault is NodeFault.CRASH_LOOP or node.release == self.crashing_release or is_unreadable
         node.is_running = not node.has_crashed
 
     def stop(self, desired, nodes, *, fencing_token):

@@ -300,3 +300,14 @@ def test_an_operators_review_does_not_count_against_a_rollouts_deadline(world):
     unpause_cluster(actor=OPERATOR, cluster=world.row)
 
     assert world.finish(operation).state == "succeeded"
+
+
+def test_an_upgrade_is_not_rolled_back_to_a_release_that_cannot_read_the_data(world):
+    upgrade = start_cluster(world, "three", "1.8.0").send("upgrade")
+    world.run(60, until=lambda: world.engine.formats[0] == 7)
+
+    faults.cause(world, NodeFault.CRASH_LOOP)
+
+    assert world.list_open_operations() == [upgrade.pk]
+    assert world.finish(upgrade).state == "succeeded"
+    assert world.row.release_id == CURRENT_RELEASE
