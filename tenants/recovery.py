@@ -9,6 +9,9 @@ from django.db.models import Q
 from tenants.models import AddressLoss, FormerAddress, User
 from tenants.scoping import acting_as
 
+# The former addresses whose mailbox may be somebody else's.
+IS_LOST = Q(reason=AddressLoss.RENAMED) | Q(reason__in=(AddressLoss.LEFT, AddressLoss.DELETED), reused_at__isnull=False)
+
 
 def confirmed_addresses(user: User) -> list[str]:
     """Return the account's confirmed addresses, the primary one first."""
@@ -23,9 +26,7 @@ def may_recover(user: User, address: str) -> bool:
     An unconfirmed address of a confirmed account may be mistyped, and a member's former one may have a new holder.
     """
     address = address.lower()
-    if address not in (confirmed_addresses(user) or [user.email.lower()]):
+    if address in user.lost_addresses or address not in (confirmed_addresses(user) or [user.email.lower()]):
         return False
     with acting_as(user.pk):
-        has_passed_on = Q(reason__in=(AddressLoss.LEFT, AddressLoss.DELETED), reused_at__isnull=False)
-        lost = FormerAddress.objects.filter(Q(reason=AddressLoss.RENAMED) | has_passed_on)
-        return not lost.filter(account_id=user.pk, address=address).exists()
+        return not FormerAddress.objects.filter(IS_LOST, account_id=user.pk, address=address).exists()

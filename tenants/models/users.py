@@ -57,6 +57,8 @@ class User(AbstractBaseUser, PermissionsMixin):
     )
     # Those that the user owned or administered when they were suspended. Leaving one does not change this.
     suspended_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
+    # These reset no password: a directory has tried to rename them, or a closed organization had blocked them.
+    lost_addresses = ArrayField(models.CharField(max_length=254), default=list, db_default=[], editable=False)
     # Set while the account has a `Closure`, so that a request needs no query for that.
     closes_at = models.DateTimeField(null=True, editable=False)
 

@@ -27,6 +27,7 @@ REASONS = {
     "tenants.Organization.name": "typed by a member when naming the organization",
     "tenants.Organization.suspension_reason": "written by an operator",
     "tenants.User.operator_roles": "some of the operators' roles",
+    "tenants.User.lost_addresses": "the account's former addresses",
     "tenants.User.suspended_organization_ids": "ids of organizations",
     "tenants.OperatorToken.name": "written by an operator",
     "tenants.OperatorToken.roles": "some of the operators' roles",

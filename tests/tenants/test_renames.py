@@ -7,7 +7,7 @@ from allauth.account.models import EmailAddress
 from django.db import connection
 from django.utils import timezone
 
-from provisioning.services.closing.erasure import erase_account
+from provisioning.services.closing.erasure import erase_account, erase_organization
 from tenants import audit, services
 from tenants.actor import SYSTEM
 from tenants.models import AuditEvent, Closure, Departure, MailKind, OutgoingMail, ScimUser, User
@@ -140,10 +140,72 @@ def test_the_owner_keeps_the_account_but_the_former_address_opens_nothing(alice,
     assert signed_in_as(enter(provider, ADA, subject="other").client).startswith("ada+")
 
 
-def test_another_members_address_is_refused(acorn, ada, directory):
-    make_person(acorn, email=NEW)
-    directory.rename(directory.add(ADA), NEW, status=409)
+@pytest.fixture(params=["a member", "a directory user", "a secondary address"])
+def refused(request, acorn, charlie, ada, directory, provider):
+    """Ada's entry in the directory, after a rename to an address that is taken."""
+    if request.param == "a member":
+        make_person(acorn, email=NEW)
+    elif request.param == "a directory user":
+        directory.add(NEW)
+    else:
+        EmailAddress.objects.create(user=charlie.user, email=NEW, verified=True)
+    enter(provider, ADA, subject="ada")
+    directory.rename(entry := directory.add(ADA), NEW, status=409)
+    return entry
+
+
+def test_a_refused_rename_blocks_resets_beyond_the_next_change(ada, directory, refused):
+    directory.patch(refused, ("replace", "displayName", "Ada"))
+    assert member(ADA) == ada.membership
+    assert accounts_reset_by(ADA) == []
+
+
+@pytest.mark.parametrize("subject", ["ada", "other"])
+def test_only_the_members_own_sign_in_ends_the_block(provider, refused, subject):
+    enter(provider, ADA, subject=subject)
+    assert bool(accounts_reset_by(ADA)) is (subject == "ada")
+
+
+def test_a_rename_back_ends_the_block(ada, directory, refused):
+    directory.rename(refused, "free@corp.example")
+    directory.rename(refused, ADA)
     assert accounts_reset_by(ADA) == [ada.user]
+
+
+def test_a_refusal_that_keeps_the_address_blocks_nothing(ada, directory):
+    directory.add(NEW)
+    directory.rename(directory.add(ADA, emails=[{"value": ADA}]), NEW, status=409)
+    assert accounts_reset_by(ADA) == [ada.user]
+
+
+def erase(organization):
+    closure = Closure.objects.create(organization=organization, is_by_operator=False, undo_until=timezone.now())
+    erase_organization(closure, organization)
+
+
+def test_a_former_address_stays_blocked_after_the_organizations_closure(acorn, elsewhere, rename):
+    rename(NEW)
+    erase(acorn)
+    assert accounts_reset_by(ADA) == []
+
+
+@pytest.mark.parametrize("is_reused", [True, False])
+def test_a_closure_keeps_a_leavers_address_blocked_only_if_it_was_reused(acorn, elsewhere, directory, is_reused):
+    directory.send("DELETE", directory.add(ADA))
+    if is_reused:
+        directory.add(ADA)
+    erase(acorn)
+    assert bool(accounts_reset_by(ADA)) is not is_reused
+
+
+def test_a_shared_account_keeps_its_primary_address(ada, elsewhere, rename, provider):
+    EmailAddress.objects.create(user=ada.user, email=NEW, verified=True)
+    rename(NEW)
+    assert signed_in_as(enter(provider, NEW, subject="ada").client) == ADA
+    assert member(ADA).awaited_address == NEW
+    assert [it.to for it in deliver_all() if "make it primary" in it.body] == [[NEW]]
+    assert accounts_reset_by(ADA) == []
+    assert accounts_reset_by(NEW) == [ada.user]
 
 
 def test_a_provider_that_lags_behind_scim_undoes_no_rename(ada, directory, provider):

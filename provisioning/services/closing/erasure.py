@@ -35,6 +35,7 @@ from tenants.services.accounts import end_all_sessions
 from tenants.services.closures import announce
 from tenants.services.departures import record_departure
 from tenants.services.former_members import bar_member
+from tenants.services.lost_addresses import keep_reset_blocks
 
 _COPIES = "Earlier backups of Flowplane’s own database, and its logs, for as long as its operators keep those"
 
@@ -55,6 +56,7 @@ def erase_organization(closure: Closure, organization: Organization) -> None:
     if has_volumes := may_keep_volumes(key):
         kept.append("Workflow data on volumes that a region may retain, which only an operator can delete")
     _delete_references(organization)
+    keep_reset_blocks(organization_id=key)
     # The suspension stays, so that an operator can still lift its bar on the former owner and admins.
     Organization.objects.filter(pk=key).exclude(suspension_reason="").update(suspension_reason="Closed.")
     announce(closure)

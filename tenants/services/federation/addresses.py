@@ -91,15 +91,17 @@ def _apply(actor: Actor, member: Membership, former: str, address: str) -> str:
     if address in held:
         Membership.objects.filter(pk=member.pk).update(awaited_address="")
         if user.email.lower() == former:
+            if is_shared:
+                # The primary address also gets the other organizations' mails, so only its user may change it.
+                _await_address(member, address)
+                return "pending"
             accounts.make_primary(user=user, address=address)
         if former in held and not is_shared:
             take_address(actor, organization_id, user, former)
         return ""
     # A directory must neither choose the owner nor lift an operator's ban.
     if member.role == Role.OWNER or not user.is_active or user.closes_at:
-        members = Membership.objects.for_organization(organization_id)
-        if not members.filter(Q(user=accounts.find_owner(address=address)) | Q(awaited_address=address)).exists():
-            members.filter(pk=member.pk).update(awaited_address=address)
+        _await_address(member, address)
         return "pending"
     if (allowed := settings.SIGN_IN.sign_up_domains) and domain_of(address) not in allowed:
         raise Conflict(f"This installation accepts only addresses at {', '.join(allowed)}.")
@@ -123,6 +125,13 @@ def _apply(actor: Actor, member: Membership, former: str, address: str) -> str:
         former_addresses(organization_id).filter(account_id=user.pk).update(reason=AddressLoss.MOVED)
         return ""
     return "shared" if is_shared else "changed"
+
+
+def _await_address(member: Membership, address: str) -> None:
+    """Let tasks use the address before it is the account's primary one, unless it names another member."""
+    others = Membership.objects.for_organization(member.organization_id).exclude(pk=member.pk)
+    if not others.filter(Q(user=accounts.find_owner(address=address)) | Q(awaited_address=address)).exists():
+        Membership.objects.filter(pk=member.pk).update(awaited_address=address)
 
 
 def _account_of(organization_id: UUID, address: str) -> User:

@@ -34,6 +34,7 @@ from tenants.services.group_roles import apply_group_roles
 from tenants.services.groups import MAX_GROUPS_OF_MEMBER, mark_modified
 from tenants.services.invitations import MemberLimit
 from tenants.services.limits import starting_limits
+from tenants.services.lost_addresses import allow_resets
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import lock_organization
 
@@ -72,6 +73,9 @@ def admit(
             _join(actor, current, user, address, subject, member_limit)
         member = members.get(user=user)
         _link(actor, member, subject, name_in(claims))
+    else:
+        # Only a subject that was linked before shows that the same person still has the address.
+        allow_resets(account_id=user.pk, address=address)
     members.filter(pk=member.pk).update(provider_address=address)
     _update_groups(actor, current, member, claims)
     apply_group_roles(actor, member.organization_id, [member.pk], is_checked=False)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
+from uuid import UUID
 
 from allauth.account.models import EmailAddress
 from django.contrib.auth.hashers import make_password
@@ -42,6 +43,7 @@ from tenants.services.invitations import (
     revoke_invitation,
 )
 from tenants.services.limits import starting_limits
+from tenants.services.lost_addresses import allow_resets, block_resets
 from tenants.services.organizations import remove_member
 
 MAX_USERS = 10_000
@@ -57,6 +59,8 @@ class Directory:
     limits: StoredLimits | None
     member_limit: MemberLimit
     sign_up_refusal: Callable[[str], str]
+    # The address that this request takes from each account. Unlike a row, it survives a rollback.
+    renamed_from: dict[UUID, str] = field(default_factory=dict)
 
 
 def users_of(actor: Actor) -> QuerySet[Any]:
@@ -78,7 +82,10 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     was_active, old_address, is_changed = row.is_active, row.address, attributes != row.attributes
     row.is_active = attributes.get("active", is_new or was_active)
     (actor if row.is_active else actor.for_revoking()).require(Permission.MEMBERS_WRITE)
-    _store(row, attributes)
+    address = _address_in(row, attributes)
+    if row.user_id and address not in ("", old_address):
+        directory.renamed_from[row.user_id] = old_address
+    _store(row, attributes, address)
     if is_changed:
         pairs = {"email": (old_address or None, row.address or None), "active": (was_active, row.is_active)}
         changes = {name: pair for name, pair in pairs.items() if pair[0] != pair[1]}
@@ -89,8 +96,10 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     member = _members(actor).filter(user=row.user_id).first()
     if member and (row.address != old_address or is_rename_pending(member)):
         obstacle = follow_rename(actor, member, former=old_address, address=row.address)
-        if obstacle and row.address != old_address:
-            raise NameTaken(obstacle)
+        if row.address != old_address:
+            if obstacle:
+                raise NameTaken(obstacle)
+            allow_resets(account_id=member.user_id, address=row.address)
         row.refresh_from_db()
     # A mere change of attributes does not bring back somebody whom an admin has removed.
     elif row.address and not (was_active and old_address) and not member:
@@ -100,6 +109,13 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
         bar_address(actor.organization, row.address)
     _copy_name(actor, row)
     return row
+
+
+def record_refusal(*, directory: Directory) -> None:
+    """Block the former address of a rename that was rolled back, because the company may reuse the mailbox anyway."""
+    for account_id, address in directory.renamed_from.items():
+        if is_verified_address(directory.actor.organization, address):
+            block_resets(account_id=account_id, address=address)
 
 
 def delete_user(*, actor: Actor, row: ScimUser) -> None:
@@ -123,15 +139,13 @@ def _members(actor: Actor) -> QuerySet[Membership]:
     return Membership.objects.for_organization(actor.organization)
 
 
-def _store(row: ScimUser, attributes: dict[str, Any]) -> None:
+def _store(row: ScimUser, attributes: dict[str, Any], address: str) -> None:
     if len(json.dumps(attributes, ensure_ascii=False)) > MAX_ATTRIBUTE_CHARACTERS:
         raise InvalidRequest(f"A user’s attributes can have {MAX_ATTRIBUTE_CHARACTERS:,} characters. Send fewer.")
     others = ScimUser.objects.for_organization(row.organization_id).exclude(pk=row.pk)
     if row._state.adding and others.count() >= MAX_USERS:
         raise NotPermitted(f"A directory can have {MAX_USERS:,} users. Delete inactive ones first.")
     row.user_name = clean_line(attributes.get("userName", ""), field="userName", max_length=254)
-    emails = sorted(attributes.get("emails", ()), key=lambda it: (not it.get("primary"), it.get("type") != "work"))
-    address = _first_verified(row, [*(it.get("value", "") for it in emails), row.user_name])
     # Directories rename users as they deactivate them, and that must never fail for the address.
     if not address and "@" in row.user_name and (row.is_active or row._state.adding):
         raise _outside_domains(row.user_name)
@@ -145,7 +159,10 @@ def _store(row: ScimUser, attributes: dict[str, Any]) -> None:
     row.save()
 
 
-def _first_verified(row: ScimUser, candidates: Sequence[str]) -> str:
+def _address_in(row: ScimUser, attributes: dict[str, Any]) -> str:
+    """Return the first address in a verified domain, or ""."""
+    emails = sorted(attributes.get("emails", ()), key=lambda it: (not it.get("primary"), it.get("type") != "work"))
+    candidates = [*(it.get("value", "") for it in emails), attributes.get("userName", "")]
     domains = verified_domains(row.organization_id)
     for candidate in candidates:
         with suppress(InvalidMember):
