@@ -48,6 +48,7 @@ TOPICS = {
     "docs/run/performance.md": ("view_performance",),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/sign-in.md": ("company_",),
+    "docs/run/people.md": ("departure",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit", "sign_in_policy"),
     "docs/run/scim.md": ("scim",),
     "docs/run/tasks.md": ("form_", "view_task", "tasks", "group"),

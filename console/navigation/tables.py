@@ -54,7 +54,14 @@ _READ, _CLUSTERS, _BILLING = Permission.WORKFLOWS_READ, Permission.CLUSTERS_READ
 _CONNECT, _INTEGRATIONS, _SIZE = "Connect and credentials", "Integrations", "Size and release"
 
 _PROBLEMS = (
-    NavPage("Open", "view_attention", _READ, finder="Problems", keywords="attention incident incidents stalls stuck"),
+    NavPage(
+        "Open",
+        "view_attention",
+        _READ,
+        also=("view_release_timers",),
+        finder="Problems",
+        keywords="attention incident incidents stalls stuck",
+    ),
     NavPage("Alert history", "view_alert_history", _READ, keywords="alerts"),
     NavPage("Batch operations", "view_repairs", _READ, also=("view_repair",), keywords="repair repairs"),
 )

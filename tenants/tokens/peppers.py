@@ -93,10 +93,7 @@ def keep_first_pepper() -> None:
     """
     pepper, *others = list_peppers()
     if others and not FirstPepper.objects.exists() and User.objects.exists():
-        raise Conflict(
-            "FLOWPLANE_CREDENTIAL_PEPPER is a list. Set it to the one pepper that the previous release used, finish "
-            "the upgrade, and rotate it afterwards."
-        )
+        raise Conflict("It is not known which of the peppers has hashed the existing secrets.")
     values = {"fingerprint": fingerprint_of(pepper), "value_sealed": encrypt(pepper)}
     FirstPepper.objects.get_or_create(pk=1, defaults=values)
 

@@ -68,8 +68,11 @@ class Command(BaseCommand):
             tenancy.ensure_signing_key()
             try:
                 keep_first_pepper()
-            except Conflict as error:
-                raise CommandError(error.message) from None
+            except Conflict:
+                raise CommandError(
+                    "FLOWPLANE_CREDENTIAL_PEPPER is a list. Set it to the one pepper that the previous release used, "
+                    "finish the upgrade, and rotate it afterwards."
+                ) from None
         if options["local_region"]:
             self.stdout.write(f"The region {region.slug} is ready.")
         publish_keys()
