@@ -179,6 +179,7 @@ SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
         SELECT count(*) FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'completed'
             AND NOT {is_own_backup}
     ) END,
+    EXISTS (SELECT FROM provisioning_backup WHERE cluster_id = cluster.id AND state = 'wanted'),
     drill.id, drill.verified_at, drill.recovery_seconds, drill.loss_seconds
 FROM (
     SELECT * FROM provisioning_cluster AS cluster

@@ -91,6 +91,7 @@ class Situation:
         is_temporary: the cluster is a restore test's copy.
         is_archiving: its point-in-time recovery is on.
         is_growing: a resize that adds partitions or replicas may still go back.
+        has_pending_backup: a backup is known to be in progress, which may belong to a change or run beside it.
         is_recovering: it has not served yet in the region to which it was recovered.
         has_switched: its latest change is a move that has made the target its region.
         has_store: the installation has a backup store.
@@ -110,6 +111,7 @@ class Situation:
     is_temporary: bool = False
     is_archiving: bool = False
     is_growing: bool = False
+    has_pending_backup: bool = False
     is_recovering: bool = False
     has_switched: bool = False
     has_store: bool = True

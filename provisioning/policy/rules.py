@@ -50,7 +50,8 @@ def no_other_backup(situation: Situation) -> OperationInProgress | None:
     """Refuse a backup beside another, or beside a move, which takes its own."""
     if situation.operation is OperationKind.MOVE and not situation.has_switched:
         return OperationInProgress("This cluster is moving to another region. Wait for that to finish.")
-    return second_backup_refusal(is_backing_up=situation.operation is OperationKind.BACK_UP)
+    is_backing_up = situation.has_pending_backup or situation.operation is OperationKind.BACK_UP
+    return second_backup_refusal(is_backing_up=is_backing_up)
 
 
 def able_to_archive(situation: Situation) -> ControlPlaneError | None:

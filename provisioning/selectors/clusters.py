@@ -256,7 +256,7 @@ def _build_cluster(values: Sequence[Any]) -> Cluster:
     for (name, _), other in zip(_CLUSTER_TABLES[1:], related, strict=True):
         setattr(row, name, other)
     row.now, row.open_operation_id, row.open_operation_kind, row.upgrades, row.downgrades, *backup_values = rest
-    row.backed_up_at, row.former_backups, *drill = backup_values
+    row.backed_up_at, row.former_backups, row.has_pending_backup, *drill = backup_values
     row.last_drill = DrillResult(*drill) if drill[0] else None
     return cast(Cluster, row)
 
@@ -270,9 +270,10 @@ def _cluster_detail(row: Cluster) -> ClusterDetail:
     # Only one upgrade or downgrade can be in progress.
     may_move = not row.previous_release_id and is_managed(row.release_id)
     has_release = row.region.capacity.has_release
+    situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
     return ClusterDetail(
         row,
-        situation=situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind),
+        situation=replace(situation, has_pending_backup=annotated.has_pending_backup),
         phase=phase_of(row),
         conditions=tuple(map(_for_team, conditions.from_json(row.conditions))),
         current_operation_id=annotated.open_operation_id,

@@ -42,14 +42,17 @@ def start_maintenance(owner, backup):
 
 
 # Each situation, and the buttons that it disables.
-BLOCKED_BY_ROLLOUT = {"Resize", "Suspend", "Revoke access", "Back up now", "Restore to cluster"}
+BLOCKED_BY_ROLLOUT = {"Resize", "Suspend", "Restore to cluster"}
 SITUATIONS = {
     "healthy": (lambda owner, backup: None, set()),
     "protected": (protect, {"Delete"}),
-    "protected while creating": (protect_during_creation, {"Delete", "Cancel operation", "Back up now"}),
+    "protected while creating": (protect_during_creation, {"Delete", "Cancel operation"}),
     "suspending": (lambda owner, backup: services.suspend_cluster(**owner), {"Upgrade", "Back up now"}),
     "backing up": (lambda owner, backup: services.back_up_cluster(**owner), {"Back up now"}),
-    "upgrading": (lambda owner, backup: services.upgrade_cluster(**owner, release=LATER_RELEASE), BLOCKED_BY_ROLLOUT),
+    "upgrading": (
+        lambda owner, backup: services.upgrade_cluster(**owner, release=LATER_RELEASE),
+        BLOCKED_BY_ROLLOUT | {"Back up now"},
+    ),
     "restoring": (
         lambda owner, backup: services.restore_backup(**owner, backup_id=backup.pk),
         BLOCKED_BY_ROLLOUT | {"Upgrade", "Delete"},

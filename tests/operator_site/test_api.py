@@ -38,6 +38,7 @@ pytestmark = [pytest.mark.product, pytest.mark.django_db]
 REASON = {"reason": "Sends spam."}
 BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release": "x"}, "retry": {}, "cancel": {}}
 BODIES |= {"move": REASON | {"region": "x"}, "recover": REASON | {"region": "x"}, "drain": REASON | {"pace": "now"}}
+BODIES |= {"reserve-region": BODIES["move"], "end-reservation": BODIES["move"], "confine": REASON | {"regions": ["x"]}}
 
 
 def list_requests():
@@ -87,6 +88,7 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
         if method == "post" and not re.search("/notices|/fleet-upgrades", address):  # these have their own tests
             name = address.rpartition("/")[2]
             is_for_fleet = name in ("resize", "upgrade", "move", "recover", "continue") or "/regions/" in address
+            is_for_fleet |= name in ("reserve-region", "end-reservation", "confine", "lift-confinement")
             is_allowed = role == "fleet" or (role == "support" and not is_for_fleet)
             if name in ("close", "undo-closure"):
                 is_allowed = role == "support"

@@ -22,6 +22,7 @@ WRITERS = {
     r"\w+/\w+/<path:object_id>/$|.*/hand-over/|tenants/domain/": (),
     "password_change/|tenants/operatortoken/": ROLES,
     ".*/actions/(resize|upgrade|move|recover|continue)/|provisioning/region/": ("fleet",),
+    ".*/actions/(reserve-region|end-reservation|confine|lift-confinement)/": ("fleet",),
     ".*/actions/(close|undo-closure)/": ("support",),
     ".*/actions/|provisioning/(operation|announcement)/|.*/(reconcile|logs)/": ("support", "fleet"),
     "billing/limitexception/": ("support", "billing"),
