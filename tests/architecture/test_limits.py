@@ -207,9 +207,13 @@ def test_mails_and_tasks_reach_only_those_who_can_see_the_cluster(resources, tri
     assert count_mails() == [0, 1]
     make_limited(alice, Role.BILLING, "dev")
     assert list_recipients(alice.organization.pk) == [alice.user.email]
-    check_assignee(alice.actor, cluster.pk, inside.user.email)
+
+    def clear(*_):
+        pytest.fail("No address had an earlier holder whose tasks must be cleared.")
+
+    check_assignee(alice.actor, cluster.pk, inside.user.email, clear)
     with pytest.raises(InvalidRequest, match="limits"):
-        check_assignee(alice.actor, cluster.pk, tester.user.email)
+        check_assignee(alice.actor, cluster.pk, tester.user.email, clear)
 
 
 def test_joining_through_a_provider_lifts_no_limits(acorn, tester, charlie, api):
