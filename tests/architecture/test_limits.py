@@ -208,8 +208,9 @@ def test_mails_and_tasks_reach_only_those_who_can_see_the_cluster(resources, tri
     make_limited(alice, Role.BILLING, "dev")
     assert list_recipients(alice.organization.pk) == [alice.user.email]
 
-    def clear(*_):
-        pytest.fail("No address had an earlier holder whose tasks must be cleared.")
+    def clear(reused_addresses):
+        assert reused_addresses == []
+        return []
 
     check_assignee(alice.actor, cluster.pk, inside.user.email, clear)
     with pytest.raises(InvalidRequest, match="limits"):
