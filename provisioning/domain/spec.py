@@ -344,11 +344,17 @@ class ObservedNode:
 
 @dataclass(frozen=True, slots=True)
 class NodeExit:
-    """An exit that Flowplane did not request. `run` tells it from the node's other exits."""
+    """An exit that Flowplane did not request.
+
+    Attributes:
+        run: tells it from the node's other exits.
+        has_newer_data: the node is still down, because a later release wrote its data.
+    """
 
     node_id: int
     run: str
     cause: str
+    has_newer_data: bool = False
 
 
 @dataclass(frozen=True, slots=True)

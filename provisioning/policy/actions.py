@@ -104,6 +104,16 @@ class Reconciliation:
         # This Flowplane may not know which formats two later releases read.
         return data_format_of(rollout.previous_release) < min(written, data_format_of(self.situation.release))
 
+    @property
+    def has_outgrown_release(self) -> bool:
+        """Whether the desired release cannot read the data, because its format rose as an upgrade was rolled back."""
+        if self.situation.rollout is not None or self.situation.lifecycle is not Lifecycle.RUNNING:
+            return False
+        if any(found.has_newer_data for found in self.observed.exits):
+            return True
+        written = max((node.data_format for node in self.observed.nodes if node.has_desired_data), default=0)
+        return self.desired.size.nodes > 1 and data_format_of(self.situation.release) < written
+
 
 def waiting_reason(situation: Situation) -> str:
     """Return why an accepted change would not be carried out now, or "" if it would."""

@@ -39,6 +39,7 @@ from provisioning.planner import (
 from provisioning.policy.actions import find_backoff, may_skip_repair
 from provisioning.reconciler import beside, deadlines, delays, engine_access, metering, moving, observing, results
 from provisioning.services import ReconcileResult, retained_volumes
+from provisioning.services.cluster.repeated_upgrades import repeat_upgrade
 from provisioning.services.stores.store_imports import provide_backup
 from provisioning.services.validating.resizes import begin_growth
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
@@ -144,9 +145,13 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
             if observed.has_reservation and not policy.waiting_reason(inputs.situation):
                 backend.end_reservation(inputs.desired, fencing_token=inputs.row.fencing_token)
             return results.converged(inputs, observed)
+        known = inputs.with_observed(observed)
+        if known.has_outgrown_release and not policy.waiting_reason(inputs.situation) and repeat_upgrade(inputs.row):
+            # The new operation has superseded this reconciliation.
+            return ReconcileResult(observed, action, due_in_seconds=0.0)
         if inputs.stall is not None:
             return _maintain_stalled(inputs, backend, observed, action, inputs.stall)
-        if inputs.with_observed(observed).has_lost_way_back:
+        if known.has_lost_way_back:
             return results.without_way_back(observed, action)
         if isinstance(action, RepairDrift):
             if result := _try_repair(inputs, backend, observed, is_leaving=is_leaving):

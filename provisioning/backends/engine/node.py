@@ -33,6 +33,7 @@ _MAX_ATTENTION = 2**63 - 1
 _MAX_TOKEN_VERSION = 10**9
 
 STORE_EXIT = 10
+NEWER_FORMAT_EXIT = 5
 DAMAGED_EXIT = 6
 # Flowplane asks for this exit, so it is no crash.
 CONTINUING_EXIT = 16
@@ -42,7 +43,7 @@ EXITS = {
     2: ("invalid_setting", "its certificate, the region's token keys or another setting cannot be used"),
     3: ("folder_in_use", "another process uses its data"),
     4: ("folder_not_writable", "it cannot write to its folder"),
-    5: ("newer_format", "a later release wrote its data"),
+    NEWER_FORMAT_EXIT: ("newer_format", "a later release wrote its data"),
     DAMAGED_EXIT: ("data_damaged", "its data is damaged"),
     7: ("address_not_available", "its port was taken"),
     8: ("log_server_failed", "its log server could not be started"),

@@ -21,6 +21,7 @@ from provisioning.backends.engine.cluster import (
 )
 from provisioning.backends.engine.node import (
     DAMAGED_EXIT,
+    NEWER_FORMAT_EXIT,
     NodeReport,
     NodeStatus,
     Transfer,
@@ -139,7 +140,11 @@ class Observation:
             restarts=self._workload.starts + sum(pod.restarts for pod in pods.values()),
             failed_starts=max((pod.restarts + 1 for pod in pods.values() if pod.exit_status), default=0),
             last_exit=choose_message(self._desired.size, exits),
-            exits=tuple(NodeExit(node_id, pods[node_id].last_run, cause) for node_id, cause in exits if cause),
+            exits=tuple(
+                NodeExit(node_id, pods[node_id].last_run, cause, pods[node_id].exit_status == NEWER_FORMAT_EXIT)
+                for node_id, cause in exits
+                if cause
+            ),
         )
         reports = {node_id: state.report for node_id, state in self._objects.nodes.items()}
         observed = with_reports(observed, self._desired, reports)

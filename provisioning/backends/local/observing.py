@@ -18,6 +18,7 @@ from provisioning.backends.engine.cluster import (
 )
 from provisioning.backends.engine.node import (
     DAMAGED_EXIT,
+    NEWER_FORMAT_EXIT,
     NodeReport,
     NodeStatus,
     Transfer,
@@ -173,13 +174,14 @@ def _observe_exited(
     status = read_exit_status(folder) if is_current else 0
     failure = find_restore_failure(status, desired)
     cause = record.describe_exit(folder)
+    found = NodeExit(node.node_id, _run_of(record), cause, has_newer_data=status == NEWER_FORMAT_EXIT)
     was_requested = record.was_exit_requested(folder)
     can_rebuild = desired.size.replication_factor > 1 and supports(record.release, Feature.REPLICA_REBUILD)
     return _NodeState(
         node,
         waits_for=NodeStatus.DATA_DAMAGED.message if status == DAMAGED_EXIT and can_rebuild else "",
         last_exit=cause,
-        exit=None if was_requested else NodeExit(node.node_id, _run_of(record), cause),
+        exit=None if was_requested else found,
         is_damaged=status == DAMAGED_EXIT,
         download=failure or Transfer(),
     )

@@ -146,6 +146,9 @@ class Engine:
         """The acknowledged commands in the data that it serves."""
         return self.work[next(iter(self.serving_nodes.values())).timeline]
 
+    def has_newer_data(self, node):
+        return data_format_of(node.release) < self.formats.get(node.timeline, 0)
+
     def status_of(self, node_id):
         node = self.nodes[node_id]
         checks = {

@@ -9,7 +9,7 @@ from urllib.parse import parse_qs, urlsplit
 from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.node import NodeStatus, Transfer
-from provisioning.domain.releases import Feature, data_format_of, supports
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     Endpoint,
     NodeExit,
@@ -70,7 +70,9 @@ class SimulatedRegion(FakeRegion):
         uploads = [self._progress(node.uploads, number) for node in responding]
         backup, backup_detail = summary.most_advanced((it.state, it.message) for it in uploads)
         exits = tuple(
-            NodeExit(it, f"{it}/{node.starts}", _EXIT) for it, node in engine.nodes.items() if node.has_crashed
+            NodeExit(it, f"{it}/{node.starts}", _EXIT, engine.has_newer_data(node))
+            for it, node in engine.nodes.items()
+            if node.has_crashed
         )
         observed = ObservedCluster(
             exists=True,
@@ -174,7 +176,7 @@ class SimulatedRegion(FakeRegion):
         node.starts += 1
         node.started_at = self.clock.seconds
         has_left_replicas = is_single and any(replicas > 1 for _, _, replicas in engine.logs)
-        is_unreadable = has_left_replicas or data_format_of(node.release) < engine.formats.get(node.timeline, 0)
+        is_unreadable = has_left_replicas or engine.has_newer_data(node)
         node.has_crashed = node.fault is NodeFault.CRASH_LOOP or node.release == self.crashing_release or is_unreadable
         node.is_running = not node.has_crashed
 

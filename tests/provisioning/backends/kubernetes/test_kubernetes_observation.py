@@ -227,6 +227,15 @@ def test_exit_cause_is_reported(end: dict[str, Any], message: str) -> None:
     assert observed.restarts == 2
 
 
+@pytest.mark.parametrize(("state", "is_reported"), [("waiting", True), ("running", False)])
+def test_newer_data_is_reported_only_while_the_node_is_down(state: str, is_reported: bool) -> None:
+    container = {"name": "engine", "state": {state: {}}, "lastState": {"terminated": {"exitCode": 5}}}
+
+    observed = observe(pod=pod(containerStatuses=[container]))
+
+    assert observed.exits[0].has_newer_data is is_reported
+
+
 def test_termination_message_is_never_reported() -> None:
     """Messages only use the exit status and the kubelet's own reasons."""
     secret = "customer=4711"
