@@ -133,6 +133,7 @@ def test_unreadable_data_is_reported(harness, cluster, content, cause, is_damage
 
     assert observed.last_exit.endswith(cause)
     assert bool(observed.damage) is is_damaged
+    assert observed.exits[0].has_newer_data is not is_damaged
 
 
 def test_deleting_kills_a_running_engine_and_leaves_nothing(harness, cluster):
