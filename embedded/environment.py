@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 # Each kind of process has its own database role.
 ROLES = {"owner": "flowplane_owner", "app": "flowplane_app", "system": "flowplane_system"}
+# The range leaves out 26500, on which a standalone engine and the examples in the manual listen.
+ENGINE_PORTS = "26510-26999"
 # Settings of `python -m embedded` itself.
 EMBEDDED_SETTINGS = (
     "FLOWPLANE_HOME",
@@ -165,6 +167,7 @@ def environment(
     return {
         **base_environment(environ),
         **_common(ports),
+        "FLOWPLANE_ENGINE_PORTS": ENGINE_PORTS,
         **{name: environ[name] for name in OVERRIDABLE_SETTINGS if environ.get(name)},
         **{f"FLOWPLANE_{name.upper()}_FILE": str(secret_file(home, name)) for name in SECRETS},
         "FLOWPLANE_DATABASE_URL": f"postgresql://{ROLES[role]}@/flowplane?host={quote(str(home.postgres))}",

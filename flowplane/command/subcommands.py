@@ -77,7 +77,7 @@ Workflow engines as a service, on your own machines."""
 _DEMO_SETTINGS = """\
 The demo keeps its state in FLOWPLANE_HOME and its programs in FLOWPLANE_CACHE. Its ports are
 FLOWPLANE_WEB_PORT (8080), FLOWPLANE_WEB_TLS_PORT (8443), FLOWPLANE_STORE_PORT (8333) and the
-range FLOWPLANE_ENGINE_PORTS (26500-26999)."""
+range FLOWPLANE_ENGINE_PORTS (26510-26999)."""
 _SETTINGS = f"""\
 An installation reads its settings from FLOWPLANE_* variables; see {SETTINGS_PAGE}.
 (owner), (system) and (app) name the database role in FLOWPLANE_DATABASE_URL, such as flowplane_owner."""

@@ -60,6 +60,12 @@ def test_user_overrides_reach_the_product(bench: Testbench) -> None:
     assert chosen.items() <= variables.items()
 
 
+def test_the_demo_leaves_the_port_of_a_standalone_engine_free(bench: Testbench) -> None:
+    variables = environment(bench.home, bench.binaries, "app", environ={})
+
+    assert int(variables["FLOWPLANE_ENGINE_PORTS"].partition("-")[0]) > 26500
+
+
 def test_chosen_settings_reproduce_the_state_directory_and_ports(home: Home) -> None:
     settings = chosen_settings(
         home, ServerPorts(9001, 9002, 9003), {"FLOWPLANE_MFA": "off", "FLOWPLANE_BROKER_URL": "x"}
