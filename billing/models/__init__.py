@@ -5,6 +5,7 @@ from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.costs import RegionCost
 from billing.models.exchange import ExchangeRate
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
+from billing.models.journal import PaymentPosting
 from billing.models.meters import (
     ClosedPeriod,
     FoldedUsage,
@@ -41,6 +42,7 @@ __all__ = [
     "PastSubscription",
     "Payer",
     "Payment",
+    "PaymentPosting",
     "Plan",
     "Price",
     "PriceBook",

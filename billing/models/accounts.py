@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from decimal import Decimal
 
+from django.contrib.postgres.fields import ArrayField
 from django.core.validators import MaxValueValidator, MinValueValidator
 from django.db import models
 
@@ -45,6 +46,16 @@ class BillingAccount(OwnedByOrganization, PartyDetails):
     # The last month of each, such as {"2026-11": "EUR"}. `currency` applies after them.
     former_currencies = models.JSONField(default=dict, editable=False)
     reference = models.CharField(max_length=100, blank=True, help_text="A cost centre or a purchase order.")
+    cc_emails = ArrayField(
+        models.EmailField(), default=list, db_default=[], blank=True, verbose_name="further e-mail addresses"
+    )
+    due_days = models.PositiveSmallIntegerField(
+        "days to pay",
+        null=True,
+        blank=True,
+        validators=[MaxValueValidator(365)],
+        help_text="Applies to invoices that become final from now on. Empty: the installation’s term.",
+    )
     # The last check. It counts only while `checked_vat_id` is the account's ID.
     checked_vat_id = models.CharField(max_length=30, default="", db_default="", editable=False)
     vat_status = models.CharField(max_length=12, default="unconfirmed", db_default="unconfirmed", editable=False)

@@ -29,6 +29,16 @@ class Invoice(OwnedByOrganization):
     kind = models.CharField(max_length=12, choices=choices_of(InvoiceKind))
     month = models.DateField()
     credits = models.ForeignKey("self", null=True, blank=True, on_delete=models.PROTECT, related_name="credit_notes")
+    # The fully credited invoice of the same month that this one issues again. Final invoices are never deleted.
+    replaces = models.ForeignKey(
+        "self",
+        null=True,
+        editable=False,
+        on_delete=models.DO_NOTHING,
+        db_constraint=False,
+        db_index=False,
+        related_name="replacements",
+    )
     created_at = models.DateTimeField()
     review_until = models.DateTimeField()
     number = models.CharField(max_length=32, blank=True)
@@ -55,7 +65,12 @@ class Invoice(OwnedByOrganization):
     class Meta:
         constraints = [
             models.UniqueConstraint(
-                fields=["organization", "month"], condition=Q(credits=None), name="invoice_once_a_month"
+                fields=["organization", "month"],
+                condition=Q(credits=None, replaces=None),
+                name="invoice_first_of_month",
+            ),
+            models.UniqueConstraint(
+                fields=["replaces"], condition=Q(replaces__isnull=False), name="invoice_replaced_once"
             ),
             models.UniqueConstraint(fields=["number"], condition=~Q(number=""), name="invoice_number_once"),
             models.CheckConstraint(condition=Q(net__gte=0, tax__gte=0), name="invoice_not_negative"),

@@ -42,6 +42,8 @@ class PriceBook(models.Model):
     monthly_fee = models.PositiveBigIntegerField(default=0)
     commitment = models.PositiveBigIntegerField("monthly minimum", default=0)
     discount_percent = models.PositiveSmallIntegerField("discount in percent", default=0)
+    # Set when a book that is only a discount is published. Such a book of an earlier release makes everything free.
+    inherits_prices = models.BooleanField(default=False, db_default=False, editable=False)
 
     class Meta:
         constraints = [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cache
 
 from babel import Locale
@@ -44,6 +44,14 @@ def clean_details(typed: Mapping[str, str]) -> dict[str, str]:
     if details.get("iban"):
         details["iban"] = _clean_iban(details["iban"])
     return details
+
+
+def drop_repeated_addresses(addresses: Iterable[str]) -> list[str]:
+    """Return each e-mail address once, in its first spelling."""
+    first: dict[str, str] = {}
+    for address in addresses:
+        first.setdefault(address.lower(), address)
+    return list(first.values())
 
 
 def _clean_text(field: str, text: str) -> str:

@@ -186,6 +186,7 @@ REASONS = {
     "billing.BillingAccount.country": "billing details that a member typed",
     "billing.BillingAccount.vat_id": "billing details that a member typed",
     "billing.BillingAccount.email": "billing details that a member typed",
+    "billing.BillingAccount.cc_emails": "billing details that a member typed",
     "billing.BillingAccount.reference": "billing details that a member typed",
     "billing.Seller.legal_name": "written by an operator",
     "billing.Seller.street": "written by an operator",

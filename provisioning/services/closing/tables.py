@@ -92,6 +92,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("billing.UnannouncedInvoice", "", "invoice__organization", is_kept=True),
     OwnedTable("billing.Adjustment", "adjustments", is_kept=True),
     OwnedTable("billing.Payment", "payments", is_kept=True),
+    OwnedTable("billing.PaymentPosting", "", is_kept=True),
     OwnedTable("billing.Receivable", "receivables", is_kept=True),
     # The revenue of past months is computed from these.
     OwnedTable(
@@ -99,7 +100,7 @@ ORGANIZATION_TABLES = (
         "billing details",
         hidden=("vat_error",),
         is_kept=True,
-        cleared=dict.fromkeys(DETAILS, "") | NO_VAT_CHECK,
+        cleared=dict.fromkeys(DETAILS, "") | {"cc_emails": []} | NO_VAT_CHECK,
     ),
     OwnedTable(
         "billing.Resource", "resources", is_kept=True, cleared={"name": "Deleted", "tags": {}, "measure_due_at": None}
