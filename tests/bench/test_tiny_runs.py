@@ -37,3 +37,10 @@ def test_a_benchmark_gives_a_figure_for_each_of_its_goals(name, arguments, goals
 
     assert result.returncode == 0, result.stderr
     assert re.search(rf"^goals met: \d+ of {goals}$", result.stdout, re.MULTILINE)
+
+
+def test_the_workloads_run_without_a_fault():
+    result = run_tiny("workloads", "--without camunda7")
+
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "\nfaults: 0\n" in result.stdout

@@ -36,9 +36,9 @@ def build_release(commit: str, cache: Path) -> Path:
         return Path(subprocess.check_output([sys.executable, "-c", _BUILD, cache], cwd=folder, text=True).strip())
 
 
-def main() -> int:
-    """Build both releases, and measure them."""
-    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+def run_beside_release(module: str, description: str, *fixed_options: str) -> int:
+    """Build both releases, and run a benchmark of the engine that takes their programs."""
+    parser = argparse.ArgumentParser(description=description, allow_abbrev=False)
     parser.add_argument("--beside", metavar="COMMIT", default=LAST_RELEASE, help="what to compare with (%(default)s)")
     options, further_options = parser.parse_known_args()
     lookup = ["git", "cat-file", "-e", f"{options.beside}^{{commit}}"]
@@ -48,9 +48,9 @@ def main() -> int:
         program = provide_engine(home.cache) / "flowplane-engine"
         baseline = build_release(options.beside, home.cache) / "flowplane-engine"
     print(f"This checkout is compared with the commit {options.beside}.", flush=True)
-    command = [sys.executable, "-m", "benchmark.releases", str(program), str(baseline), *further_options]
+    command = [sys.executable, "-m", module, str(program), str(baseline), *fixed_options, *further_options]
     return subprocess.run(command, cwd=SOURCE, check=False).returncode
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_beside_release("benchmark.releases", __doc__))

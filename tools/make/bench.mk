@@ -46,6 +46,9 @@ bench-events: setup-servers #: Measure outside events, their graph and tracing a
 bench-releases: setup-development #: Compare intake, CPU and memory with the last released engine, and measure a backup (git history; 13 minutes; ARGS='--beside=COMMIT --only costs')
 	@$(BIN)/python -m tools.bench.releases $(ARGS)
 
+bench-workloads: setup-development #: Compare realistic workloads with the last released engine and Camunda 7.24.0 (git history, Java, Maven; 10 minutes; ARGS='--only bursts,realistic')
+	@$(BIN)/python -m tools.bench.workloads $(ARGS)
+
 bench-job-limits: setup-development #: Check on three nodes that job limits hold and are used, also through a failover (3 minutes)
 	@PYTHONPATH=engine $(BIN)/python -m tools.bench.engine_inside.job_limits $(ARGS)
 

@@ -1,0 +1,1 @@
+"""Realistic workloads on the engine as it is shipped, beside an earlier release."""
