@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 
 from tests.e2e.application_steps import NAMESPACES, ApplicationSteps
 from tests.e2e.camunda7_steps import report_in_browser
+from tests.e2e.choice_steps import type_choices
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
@@ -120,6 +121,10 @@ def test_forms_read_numbers_and_dates_by_the_locale(ada, cluster_id, locale):
     # A thread can run only one Playwright.
     with ThreadPoolExecutor() as pool:
         pool.submit(work, ada.page.context.cookies()).result()
+
+
+def test_a_typed_choice_is_submitted_or_refused(ada, cluster_id):
+    type_choices(FormUser(ada, cluster_id))
 
 
 def test_a_bulk_change_shows_old_and_new_values(ada, cluster_id, checker):

@@ -89,13 +89,13 @@
     const stored = formValues.markRows(schema, formValues.parse(variables));
     const properties = { readOnly: isReadOnly, ariaLabel: "Fields" };
     form = new Form({ container, properties, debounce: false, additionalModules: [{ documentEndpointBuilder }] });
-    const inputs = createFormInputs(form);
-    for (const [{ config }, it] of [...replacements, ...inputs.replacements]) {
+    const inputs = [createFormInputs(form), createFormChoices(form)];
+    for (const [{ config }, it] of [...replacements, ...inputs.flatMap((kind) => kind.replacements)]) {
       form.get("formFields").register(config.type, Object.assign(it, { config }));
     }
     await form.importSchema(schema, stored);
     dropUnmeetableRules();
-    refuseUnreadable(inputs);
+    inputs.forEach(refuseUnreadable);
     const first = form._getState().initialData;
     if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), draft) });
     form.on("changed", ({ data: now, errors }) => {
