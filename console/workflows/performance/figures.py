@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from datetime import UTC, tzinfo
-from itertools import pairwise
 
 from console.charts import ChartColumn, draw_chart
 from console.labels import format_duration
@@ -16,8 +15,7 @@ _TICKS = 4
 _SLOT_NAMES = {5 * UNITS["min"]: "5 minutes", UNITS["h"]: "hour", 6 * UNITS["h"]: "6 hours", UNITS["d"]: "day (UTC)"}
 # A step's shade deepens at these shares of all time.
 _SHADES = (0.05, 0.2, 0.4)
-# Each of two percentiles may be off by half of this.
-_SAME_WITHIN = 0.03
+PERCENTILE_ERROR = 0.015
 
 
 def format_span(milliseconds: int | None) -> str:
@@ -107,6 +105,8 @@ def draw_steps(diagram: Json, answer: Json, listed: list[Json]) -> Picture | Non
     """Return the picture with each step's passes, median and open tokens."""
     links = {it["element_id"]: f"#step-{number}" for number, it in enumerate(listed, 1)}
     counts = {it["element_id"]: {"open_count": it["open_count"], "incident_count": 0} for it in answer["steps"]}
+    shares = {it["element_id"]: it["time_share"] or 0 for it in answer["steps"]}
+    hidden_ids = {it["id"]: it["hidden_ids"] for it in diagram.get("shapes", ())}
     times = {}
     for step in answer["steps"]:
         text = f"{step['completed_count']:,}×" if step["completed_count"] else ""
@@ -114,41 +114,22 @@ def draw_steps(diagram: Json, answer: Json, listed: list[Json]) -> Picture | Non
             text += f" {format_span(step['median_ms'])}"
         elif step["kind"].endswith("Gateway"):
             continue
-        times[step["element_id"]] = StepTime(text, sum((step["time_share"] or 0) >= it for it in _SHADES))
+        element_id = step["element_id"]
+        # A collapsed subprocess stands for the steps inside it.
+        share = sum(shares.get(it, 0) for it in (element_id, *hidden_ids.get(element_id, ())))
+        times[element_id] = StepTime(text, sum(share >= it for it in _SHADES))
     return draw_picture(diagram, counts, links=links, times=times)
 
 
-def list_versions(answer: Json) -> list[Json]:
-    """Return the versions, each with the one before it and the change of the median since then."""
-    versions: list[Json] = answer["versions"]
-    for version, earlier in pairwise(versions):
-        version["earlier"] = earlier["version"]
-        version["change"] = describe_change(earlier["median_ms"], version["median_ms"])
-    return versions
-
-
-def compare_versions(answer: Json) -> list[Json]:
-    """Return a row for the whole instance, and one for each step of either version."""
-    compared = answer["compared"]
-    rows = [{"name": "Whole instance", "before": compared["summary"], "after": answer["summary"]}]
-    before, after = ({step["element_id"]: step for step in it["steps"]} for it in (compared, answer))
-    names = {it["element_id"]: it["name"] for it in (*list_steps(compared), *list_steps(answer))}
-    rows += [{"name": name, "before": before.get(it, {}), "after": after.get(it, {})} for it, name in names.items()]
-    for row in rows:
-        row["change"] = describe_change(row["before"].get("median_ms"), row["after"].get("median_ms"))
-    return rows
-
-
-def describe_change(before: int | None, after: int | None) -> str:
-    """Return how a duration has changed, or "" if that cannot be said."""
-    if not before or after is None:
-        return ""
-    change = after / before - 1
-    if abs(change) <= _SAME_WITHIN:
-        return "About the same"
-    if change >= 1:
-        return f"{after / before:,.1f} times as long"
-    return f"{min(round(abs(change) * 100), 99)} % {'longer' if change > 0 else 'shorter'}"
+def cap_percentiles(answer: Json) -> None:
+    """Lower each percentile that only its rounding has put above the slowest instance, which the page shows too."""
+    if not answer["slowest"]:
+        return
+    longest = answer["slowest"][0]["duration_ms"]
+    for figures in (answer["summary"], *answer["versions"], *answer["steps"], *answer["split"]):
+        for name in ("median_ms", "p95_ms"):
+            if longest < (figures[name] or 0) <= longest * (1 + PERCENTILE_ERROR):
+                figures[name] = longest
 
 
 def list_values(answer: Json) -> list[Json]:

@@ -13,7 +13,7 @@ from console.views.common import status_of
 from console.workflows.durations import UNITS, DurationField, write_duration
 from console.workflows.instances.business_keys import list_names
 from console.workflows.page import Json, ViewPage, view_page
-from console.workflows.performance import figures
+from console.workflows.performance import comparing, figures
 from provisioning.workflows.contract import max_length
 from provisioning.workflows.performance import TABLES, download_performance
 from tenants.roles import Permission
@@ -68,6 +68,7 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
             if figures.count_events(closer) >= figures.count_events(answer):
                 answer = closer
                 wanted["period"] = shorter
+    figures.cap_percentiles(answer)
     diagram = page.query_part("definitions", answer["definition_key"], "diagram")
     of_process = {"process": process_id, "definition": wanted.get("version") and answer["definition_key"]}
     steps = figures.list_steps(answer)
@@ -85,8 +86,8 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
         "diagram": diagram,
         "picture": figures.draw_steps(diagram, answer, steps),
         "steps": steps,
-        "versions": figures.list_versions(answer),
-        "comparison": figures.compare_versions(answer) if answer["compared"] else [],
+        "versions": comparing.list_versions(answer),
+        "comparison": comparing.compare_versions(answer) if answer["compared"] else [],
         "split": figures.list_values(answer),
         "running_url": page.url("instances", **of_process, sort="longest"),
         "completed_url": page.url("instances", **of_process, state="completed", sort="longest"),

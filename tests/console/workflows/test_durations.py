@@ -4,7 +4,8 @@ import pytest
 from django.forms import ValidationError
 
 from console.workflows.durations import DurationField, write_duration
-from console.workflows.performance.figures import describe_change, format_span
+from console.workflows.performance.comparing import describe_change, judge_change
+from console.workflows.performance.figures import cap_percentiles, format_span
 
 
 def test_a_typed_duration_is_read_exactly_or_refused():
@@ -23,3 +24,34 @@ def test_a_measured_duration_keeps_its_precision():
 def test_a_change_within_the_error_of_two_percentiles_is_none():
     changes = [describe_change(308, it) for it in (146, 314, 400, 924, None)]
     assert changes == ["53 % shorter", "About the same", "30 % longer", "3.0 times as long", ""]
+
+
+def median(now, lowest, highest):
+    return {"median_ms": now, "median_range": {"lowest_ms": lowest, "highest_ms": highest}}
+
+
+@pytest.mark.parametrize(
+    ("after", "verdict"),
+    [
+        (median(10, 60, None), "Too early to tell"),
+        (median(500, 500, 600), "Too early to tell"),
+        (median(600, 600, 700), "Too early to tell"),
+        ({"median_ms": 10}, "Too early to tell"),
+        (median(600, 595, 605), "About the same"),
+        (median(300, 300, 300), "50 % shorter"),
+        (median(200, 100, 300), "At least 50 % shorter"),
+        (median(10, 900, None), "At least 50 % longer"),
+    ],
+)
+def test_a_verdict_holds_however_the_running_instances_end(after, verdict):
+    assert judge_change(median(600, 600, 600), after, has_running=True) == verdict
+
+
+def test_rounding_does_not_put_the_median_above_the_slowest_instance():
+    summary = {"median_ms": 609_000, "p95_ms": 900_000}
+
+    cap_percentiles(
+        {"summary": summary, "slowest": [{"duration_ms": 600_020}], "versions": [], "steps": [], "split": []}
+    )
+
+    assert summary == {"median_ms": 600_020, "p95_ms": 900_000}

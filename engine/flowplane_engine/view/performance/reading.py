@@ -25,7 +25,9 @@ _RUNNING_BETWEEN: Final = f"""
 SELECT count(*), (SELECT min(started_at) {_RUNNING} AND started_at > ?3) {_RUNNING} AND started_at BETWEEN ?2 AND ?3"""
 _STEPS: Final = f"SELECT id, element_id FROM steps s WHERE process_id = ? AND definition = ? AND {IS_SHOWN_STEP}"
 # `waiting_since` would begin again after each incident.
-_TOKENS: Final = "SELECT count(*), total(started_at), min(started_at) FROM elements WHERE step = ? AND ended_at IS NULL"
+_TOKENS: Final = """
+SELECT count(*), count(DISTINCT instance), total(started_at), min(started_at)
+FROM elements WHERE step = ? AND ended_at IS NULL"""
 _INSTANCE: Final = "key AS instance_key, ?2 AS version, started_at, ended_at"
 _OLDEST: Final = f"""
 SELECT {_INSTANCE}, max(?3 - started_at, 0) AS duration_ms {_RUNNING} ORDER BY started_at LIMIT {MAX_SLOWEST}"""
@@ -40,15 +42,21 @@ WHERE process_id = ? AND variable = ?"""
 
 @dataclass(frozen=True, slots=True)
 class OpenTokens:
-    """The tokens that are at a step now, and how long they have been there."""
+    """The tokens that are at a step now, and how long they have been there.
+
+    Attributes:
+        repeated_ms: the part of `total_ms` that comes from further tokens of the same instances.
+    """
 
     count: int = 0
     total_ms: float = 0.0
     longest_ms: int = 0
+    repeated_ms: float = 0.0
 
     def __add__(self, other: OpenTokens) -> OpenTokens:
         longest_ms = max(self.longest_ms, other.longest_ms)
-        return OpenTokens(self.count + other.count, self.total_ms + other.total_ms, longest_ms)
+        repeated_ms = self.repeated_ms + other.repeated_ms
+        return OpenTokens(self.count + other.count, self.total_ms + other.total_ms, longest_ms, repeated_ms)
 
 
 @dataclass(slots=True)
@@ -57,11 +65,13 @@ class Reading:
 
     Attributes:
         slots, steps, values: the sums by the slot's start, by element id, and by the JSON of the split's value.
+        added: the sums of that kind, by element id.
         ages, at_risk, late, oldest: of the running instances.
     """
 
     slots: dict[int, Sums] = field(default_factory=dict)
     steps: dict[str, Sums] = field(default_factory=dict)
+    added: dict[str, Sums] = field(default_factory=dict)
     values: dict[str, Sums] = field(default_factory=dict)
     tokens: dict[str, OpenTokens] = field(default_factory=dict)
     ages: Histogram = field(default_factory=Histogram)
@@ -74,6 +84,7 @@ class Reading:
         return Reading(
             _merge(self.slots, other.slots),
             _merge(self.steps, other.steps),
+            _merge(self.added, other.added),
             _merge(self.values, other.values),
             _merge(self.tokens, other.tokens),
             self.ages + other.ages,
@@ -94,6 +105,8 @@ def read_versions(
         _add(readings[version].slots, period.find_slot(slot), sums)
     for version, _, element_id, sums in read_sums(database, settings.id, "step", slots):
         _add(readings[version].steps, element_id, sums)
+    for version, _, element_id, sums in read_sums(database, settings.id, "added", slots):
+        _add(readings[version].added, element_id, sums)
     if settings.split_variable and (values := dict(database.execute(_VALUES, (settings.id, settings.split_variable)))):
         for version, _, value_id, sums in read_sums(database, settings.id, "split", slots):
             _add(readings[version].values, values[value_id], sums)
@@ -118,9 +131,11 @@ def is_summing(database: sqlite3.Connection, settings: ProcessSettings) -> bool:
 def _read_running(database: sqlite3.Connection, settings: ProcessSettings, definition: int, now: int) -> Reading:
     reading = Reading(ages=_read_ages(database, definition, now))
     for step, element_id in database.execute(_STEPS, (settings.id, definition)).fetchall():
-        count, starts, first = database.execute(_TOKENS, (step,)).fetchone()
+        count, instances, starts, first = database.execute(_TOKENS, (step,)).fetchone()
         if count:
-            reading.tokens[element_id] = OpenTokens(count, max(count * now - starts, 0), max(now - first, 0))
+            total_ms = max(count * now - starts, 0)
+            repeated_ms = total_ms * (count - instances) / count
+            reading.tokens[element_id] = OpenTokens(count, total_ms, max(now - first, 0), repeated_ms)
     if settings.target_ms:
         query = f"SELECT count(*) {_RUNNING} AND started_at >= ?2 AND started_at < ?3"
         due = now - settings.target_ms

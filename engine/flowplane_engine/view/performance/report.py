@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from math import ceil
+from typing import TYPE_CHECKING
 
 from flowplane_engine.support.times import to_datetime
-from flowplane_engine.view.history.sums.histogram import BOUNDS, find_bucket
+from flowplane_engine.view.history.sums.added_time import JOIN_KINDS, SCOPE_KINDS
+from flowplane_engine.view.history.sums.histogram import BOUNDS, Histogram, find_bucket
 from flowplane_engine.view.history.sums.store import Sums
 from flowplane_engine.view.performance.reading import OpenTokens
 
@@ -16,9 +18,6 @@ if TYPE_CHECKING:
     from flowplane_engine.view.performance import schemas
     from flowplane_engine.view.performance.reading import Reading
     from flowplane_engine.view.performance.tracker import ProcessSettings
-
-# The steps inside these have their time already.
-_SCOPES: Final = ("subProcess", "adHocSubProcess", "transaction")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +44,8 @@ class Report:
 
     def summarize(self, version: int | None, reading: Reading) -> schemas.PerformanceSummary:
         """Return the figures of the whole period."""
-        figures = self._describe_instances(sum(reading.slots.values(), Sums()))
+        whole = sum(reading.slots.values(), Sums())
+        figures = self._describe_instances(whole)
         ages = reading.ages
         slow_count = 0
         if figures["p95_ms"] is not None:
@@ -68,6 +68,7 @@ class Report:
             "at_risk_count": reading.at_risk,
             "late_count": reading.late,
             "met_share": met_share,
+            "median_range": _find_median_range(whole, ages),
         }
 
     def _describe_instances(self, sums: Sums) -> schemas.InstanceFigures:
@@ -84,16 +85,24 @@ class Report:
         return sums.durations.count_within(self.settings.target_ms)
 
     def _describe_steps(self, reading: Reading) -> list[schemas.StepFigures]:
-        """The step with the most time comes first."""
+        """The step that adds the most time comes first."""
         items: list[schemas.StepFigures] = []
         times = {}
+        completed = sum(it.completed for it in reading.slots.values())
         for element_id in sorted(reading.steps.keys() | reading.tokens.keys()):
             sums = reading.steps.get(element_id, Sums())
             tokens = reading.tokens.get(element_id, OpenTokens())
             # An instance may have migrated here from another process.
             name, kind = self.steps.get(element_id, (element_id, ""))
-            if kind not in _SCOPES:
-                times[element_id] = sums.total_ms + tokens.total_ms
+            if kind in JOIN_KINDS:
+                times[element_id] = 0.0
+            elif kind not in SCOPE_KINDS:
+                # The share also stands for the passes that an earlier release has summed, or a large instance has lost.
+                share = reading.added.get(element_id, Sums()).added_share
+                times[element_id] = share * sums.total_ms + tokens.total_ms - tokens.repeated_ms
+            # A running instance may have passed the step already, in any time, or may pass it as often as others did.
+            passes_each = max(sums.completed / max(completed, 1), 1)
+            coming = max(ceil(reading.ages.count * passes_each), tokens.count)
             items.append(
                 {
                     "element_id": element_id,
@@ -106,6 +115,7 @@ class Report:
                     "mean_open_ms": _find_mean(tokens.total_ms, tokens.count),
                     "longest_open_ms": tokens.longest_ms if tokens.count else None,
                     "time_share": None,
+                    "median_range": _find_median_range(sums, Histogram.of_buckets({0: coming})),
                 }
             )
         total = sum(times.values()) or 1
@@ -136,6 +146,15 @@ def _describe_durations(sums: Sums) -> schemas.DurationFigures:
         "p95_ms": sums.find_percentile(95),
         "mean_ms": _find_mean(sums.total_ms, sums.durations.count),
     }
+
+
+def _find_median_range(sums: Sums, unfinished: Histogram) -> schemas.MedianRange:
+    """Return where the median can end up. `unfinished` has the least that each further duration will be."""
+    median = sums.find_percentile(50)
+    if median is None or not unfinished.count:
+        return {"lowest_ms": median, "highest_ms": median}
+    rank = ceil((sums.durations.count + unfinished.count) / 2)
+    return {"lowest_ms": (sums.durations + unfinished).find_nth(rank), "highest_ms": sums.durations.find_nth(rank)}
 
 
 def _find_mean(total: float, count: int) -> int | None:

@@ -59,6 +59,13 @@ class DurationFigures(TypedDict):
     mean_ms: int | None
 
 
+class MedianRange(TypedDict):
+    """Where the median can be once the running instances have completed. Engines before 1.9.0 leave it out."""
+
+    lowest_ms: int | None
+    highest_ms: Annotated[int | None, about("Null if the running instances can make the median any longer.")]
+
+
 class InstanceFigures(DurationFigures):
     """The instances that started, and those that ended."""
 
@@ -84,6 +91,7 @@ class PerformanceSummary(InstanceFigures):
     at_risk_count: int
     late_count: Annotated[int, about("The running instances that are older than the target time.")]
     met_share: Annotated[float | None, about("`met_count` divided by the sum of `timed_count` and `late_count`.")]
+    median_range: NotRequired[MedianRange]
 
 
 class StepFigures(DurationFigures):
@@ -98,8 +106,9 @@ class StepFigures(DurationFigures):
     mean_open_ms: int | None
     longest_open_ms: int | None
     time_share: Annotated[
-        float | None, about("Its share of the time at all steps, with the open tokens. Null for a subprocess.")
+        float | None, about("Its share of the instances' duration, with the open tokens. Null for a subprocess.")
     ]
+    median_range: NotRequired[MedianRange]
 
 
 class SplitFigures(DurationFigures):

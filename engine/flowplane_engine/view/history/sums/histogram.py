@@ -98,9 +98,13 @@ class Histogram:
 
     def find_percentile(self, percent: int) -> int | None:
         """Return the shortest duration that this share of all does not exceed, or None if there are none."""
-        if not self._counters:
+        return self.find_nth(-(-self.count * percent // 100))
+
+    def find_nth(self, rank: int) -> int | None:
+        """Return the duration with this rank, where 1 is the shortest, or None if there is none."""
+        if not 1 <= rank <= self.count:
             return None
-        bucket = bisect_left(self._running_totals, -(-self.count * percent // 100))
+        bucket = bisect_left(self._running_totals, rank)
         return (find_shortest(bucket) + BOUNDS[bucket] + 1) // 2
 
     @cached_property

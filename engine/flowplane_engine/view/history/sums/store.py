@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Iterator
 
-Kind: TypeAlias = Literal["instance", "step", "split"]
+Kind: TypeAlias = Literal["instance", "step", "added", "split"]
 _ROW_BYTES: Final = 40
 _NO_DURATIONS: Final = Histogram()
-_IN_SLOT: Final = "FROM sums WHERE definition = ? AND kind IN ('instance', 'step', 'split') AND slot = ?"
+_IN_SLOT: Final = "FROM sums WHERE definition = ? AND kind IN ('instance', 'step', 'added', 'split') AND slot = ?"
 _OF_PROCESS: Final = f"""
 SELECT version, slot, s.name, content FROM {VERSIONS} d CROSS JOIN sums s ON s.definition = d.key
 WHERE process_id = ? AND kind = ? AND slot >= ? AND slot < ?"""
@@ -48,6 +48,19 @@ class Sums:
         """Return the sums of these durations, in which None is an unknown one."""
         known = [it for it in durations if it is not None]
         return cls(Histogram.of_durations(known), float(sum(known)), completed=len(durations))
+
+    @classmethod
+    def of_added(cls, total_ms: float, added_ms: float) -> Sums:
+        """Return the sums of the kind `added`: a step's time, and the part of it that has delayed its instances.
+
+        These are rows of their own, because release 1.8.0 reads no further number after a rollback.
+        """
+        return cls(total_ms=total_ms, waiting_ms=added_ms)
+
+    @property
+    def added_share(self) -> float:
+        """The ratio of the two numbers of `of_added`. Without them, all of a step's time counts."""
+        return self.waiting_ms / self.total_ms if self.total_ms else 1.0
 
     @classmethod
     def decode(cls, content: bytes) -> Sums:

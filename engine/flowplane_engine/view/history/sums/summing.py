@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
 
 import msgspec
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.view.history.definitions import Role
+from flowplane_engine.view.history.sums.added_time import JOIN_KINDS, SCOPE_KINDS, sum_added_time
 from flowplane_engine.view.history.sums.periods import FINEST_MS, find_stored_slot
 from flowplane_engine.view.history.sums.store import Sums, add_sums, read_log_time
 from flowplane_engine.view.history.tables.database import transaction
@@ -55,6 +56,13 @@ DELETE FROM slow_instances WHERE instance IN (
     ORDER BY duration DESC LIMIT -1 OFFSET {MAX_SLOWEST})"""
 
 
+class _StepSums(NamedTuple):
+    id: int
+    element_id: str
+    kind: str
+    sums: Sums
+
+
 class AddToSplit(Protocol):
     """Adds completed instances to the sums of their variable's values."""
 
@@ -90,7 +98,7 @@ def sum_before_deletion(database: sqlite3.Connection, keys: list[int]) -> None:
 def keep_omitted_steps(database: sqlite3.Connection, instance: int) -> None:
     """Keep the times of `omitted_elements` for when their instance is summed, within the caller's transaction."""
     query = "SELECT content FROM omitted_steps WHERE instance = ? AND name = ?"
-    for element_id, sums in _Summing(database).read_steps(_OMITTED):
+    for _, element_id, _, sums in _Summing(database).read_steps(_OMITTED):
         earlier = [Sums.decode(content) for (content,) in database.execute(query, (instance, element_id))]
         content = sum(earlier, sums).encode()
         database.execute("REPLACE INTO omitted_steps VALUES (?, ?, ?)", (instance, element_id, content))
@@ -138,7 +146,7 @@ class _Summing:
                 totals[place].canceled += len(durations)
         for (definition, slot), durations in completed.items():
             totals[definition, slot] += Sums.of_completed(list(durations.values()))
-            self._add_steps(definition, slot, list(durations))
+            self._add_steps(definition, slot, durations)
             self._add_to_split(database, definition, slot, durations, is_replayed=False)
         for (definition, slot), sums in totals.items():
             add_sums(database, definition, "instance", slot, "", sums)
@@ -172,27 +180,41 @@ class _Summing:
         self._database.executemany("REPLACE INTO slow_instances VALUES (?, ?, ?, ?)", rows)
         self._database.execute(_KEEP_SLOWEST, (definition, slot))
 
-    def _add_steps(self, definition: int, slot: int, keys: list[int]) -> None:
+    def _add_steps(self, definition: int, slot: int, durations: _Durations) -> None:
         """All steps of a migrated instance count for the version in which it completed."""
         database = self._database
-        listed = to_json(keys)
-        for element_id, sums in self.read_steps(_OF_INSTANCES, listed):
-            add_sums(database, definition, "step", slot, element_id, sums)
+        listed = to_json(list(durations))
+        steps = list(self.read_steps(_OF_INSTANCES, listed))
+        for step in steps:
+            add_sums(database, definition, "step", slot, step.element_id, step.sums)
+        for element_id, sums in self._find_added_time(definition, steps, durations):
+            add_sums(database, definition, "added", slot, element_id, sums)
         if database.execute("SELECT 1 FROM omitted_steps").fetchone():
             query = f"SELECT name, content FROM omitted_steps WHERE {_IS_LISTED}"
             for element_id, content in database.execute(query, (listed,)).fetchall():
                 add_sums(database, definition, "step", slot, element_id, Sums.decode(content))
             database.execute(f"DELETE FROM omitted_steps WHERE {_IS_LISTED}", (listed,))
 
-    def read_steps(self, elements: str, *values: object) -> Iterator[tuple[str, Sums]]:
+    def _find_added_time(
+        self, definition: int, steps: list[_StepSums], durations: _Durations
+    ) -> Iterable[tuple[str, Sums]]:
+        steps = [it for it in steps if it.sums.total_ms and it.kind not in SCOPE_KINDS + JOIN_KINDS]
+        if sum(it.sums.total_ms for it in steps) == sum(filter(None, durations.values())):
+            # No steps have overlapped, so no single pass has to go through Python.
+            return [(it.element_id, Sums.of_added(it.sums.total_ms, it.sums.total_ms)) for it in steps]
+        element_ids = {it.id: it.element_id for it in steps}
+        listed = to_json(list(durations))
+        return sum_added_time(self._database, definition, listed, element_ids, self._is_timed).items()
+
+    def read_steps(self, elements: str, *values: object) -> Iterator[_StepSums]:
         database = self._database
         rows = database.execute(_PASSES.format(is_timed=self._is_timed, elements=elements), values).fetchall()
         for step, durations, divided, waiting_ms, working_ms in rows:
-            query = f"SELECT element_id, role FROM steps s WHERE id = ? AND {IS_SHOWN_STEP}"
-            for element_id, role in database.execute(query, (step,)).fetchall():
+            query = f"SELECT element_id, role, kind FROM steps s WHERE id = ? AND {IS_SHOWN_STEP}"
+            for element_id, role, kind in database.execute(query, (step,)).fetchall():
                 sums = Sums.of_completed(msgspec.json.decode(durations))
                 if role in _WAITING_ROLES:
                     sums += Sums(divided=sums.durations.count, waiting_ms=sums.total_ms)
                 elif role != Role.CONTAINER:
                     sums += Sums(divided=divided, waiting_ms=waiting_ms, working_ms=working_ms)
-                yield element_id, sums
+                yield _StepSums(step, element_id, kind, sums)

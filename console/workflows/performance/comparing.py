@@ -1,0 +1,67 @@
+"""Compares the medians of two versions. A new version's fastest instances complete first, and must not decide alone."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from console.workflows.page import Json
+from console.workflows.performance.figures import PERCENTILE_ERROR, list_steps
+
+TOO_EARLY = "Too early to tell"
+_SAME_WITHIN = 2 * PERCENTILE_ERROR
+
+
+def list_versions(answer: Json) -> list[Json]:
+    """Return the versions, each with the one before it and the change of the median since then."""
+    versions: list[Json] = answer["versions"]
+    for version, earlier in pairwise(versions):
+        version["earlier"] = earlier["version"]
+        version["change"] = judge_change(
+            earlier, version, has_running=earlier["running_count"] + version["running_count"] > 0
+        )
+    return versions
+
+
+def compare_versions(answer: Json) -> list[Json]:
+    """Return a row for the whole instance, and one for each step of either version."""
+    compared = answer["compared"]
+    rows = [{"name": "Whole instance", "before": compared["summary"], "after": answer["summary"]}]
+    before, after = ({step["element_id"]: step for step in it["steps"]} for it in (compared, answer))
+    names = {it["element_id"]: it["name"] for it in (*list_steps(compared), *list_steps(answer))}
+    rows += [{"name": name, "before": before.get(it, {}), "after": after.get(it, {})} for it, name in names.items()]
+    has_running = any(it["summary"]["running_count"] for it in (compared, answer))
+    for row in rows:
+        row["change"] = judge_change(row["before"], row["after"], has_running=has_running)
+    return rows
+
+
+def judge_change(before: Json, after: Json, *, has_running: bool) -> str:
+    """Return how the median has changed, as far as that holds however the running instances end."""
+    present = describe_change(before.get("median_ms"), after.get("median_ms"))
+    if not present or not has_running:
+        return present
+    if "median_range" not in before or "median_range" not in after:
+        return TOO_EARLY
+    earlier = before["median_range"]
+    later = after["median_range"]
+    at_best = describe_change(earlier["highest_ms"], later["lowest_ms"])
+    at_worst = describe_change(earlier["lowest_ms"], later["highest_ms"])
+    if at_best and at_best == at_worst:
+        return at_best
+    if at_worst and later["highest_ms"] < earlier["lowest_ms"] * (1 - _SAME_WITHIN):
+        return f"At least {at_worst}"
+    if at_best and later["lowest_ms"] > earlier["highest_ms"] * (1 + _SAME_WITHIN):
+        return f"At least {at_best}"
+    return TOO_EARLY
+
+
+def describe_change(before: int | None, after: int | None) -> str:
+    """Return how a duration has changed, or "" if that cannot be said."""
+    if not before or after is None:
+        return ""
+    change = after / before - 1
+    if abs(change) <= _SAME_WITHIN:
+        return "About the same"
+    if change >= 1:
+        return f"{after / before:,.1f} times as long"
+    return f"{min(round(abs(change) * 100), 99)} % {'longer' if change > 0 else 'shorter'}"
