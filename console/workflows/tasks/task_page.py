@@ -12,10 +12,10 @@ from django.http import HttpResponse, JsonResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
 
-from common.errors import ControlPlaneError, NotFound
+from common.errors import Conflict, ControlPlaneError, NotFound
 from console.views.common import call_service, status_of
 from console.workflows.model_forms import answers_script, ask_for_validation, is_from_script, refuse_script
-from console.workflows.page import ViewPage, view_page
+from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.tasks.task_filters import link_origin, read_origin, to_query
 from console.workflows.typed_variables import VariablesField
 from console.workflows.values import present_value
@@ -77,13 +77,13 @@ def task(page: ViewPage, key: int) -> HttpResponse:
 
 
 def _open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpResponse:
-    """Go to the first task of the list that the member can complete."""
+    """Claim and open the first task of the list that the member can complete."""
     wanted = {"list": "mine"} | origin
     try:
         for name in _NEXT_LISTS.get(wanted["list"], ("waiting",)):
             for found in page.query("tasks", **to_query(page, wanted, name))["items"]:
                 # A history that lags still lists the completed task.
-                if found["may_complete"] and found["key"] != str(completed):
+                if found["may_complete"] and found["key"] != str(completed) and _claim(page, found):
                     messages.success(page.request, "Task completed. This is the next one.")
                     return redirect(page.url("task", found["key"], **wanted))
     except ControlPlaneError:
@@ -91,6 +91,16 @@ def _open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpRe
     else:
         messages.success(page.request, "Task completed. No other task in this list waits for you.")
     return redirect(link_origin(page, origin))
+
+
+def _claim(page: ViewPage, listed: Json) -> bool:
+    """Claim a task unless it is assigned, and return False if a colleague was faster."""
+    if listed["may_claim"]:
+        try:
+            page.change("claim_task", listed["key"])
+        except (Conflict, NotFound):
+            return False
+    return True
 
 
 def _explain_absence(page: ViewPage, key: int) -> str:

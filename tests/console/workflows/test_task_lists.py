@@ -136,6 +136,16 @@ def test_credentials_keep_their_access_and_gain_none(bearer, alice, tasks, view_
     view_engine.command(f"user-tasks/{second}/completion")
 
 
+def test_two_members_do_not_get_the_same_next_task(browser, tasks, sales, workers, view_engine):
+    keys = [view_engine.add_task("Shared", groups=[sales.name]) for _ in range(4)]
+    origin = "?list=mine&search=shared"
+    sessions = [browser(workers[0]), browser(workers[1])]
+
+    opened = [it.post(f"{tasks}/{keys.pop()}{origin}", {"open_next": ""}).url for it in sessions]
+
+    assert opened == [f"{tasks}/{key}{origin}" for key in keys]
+
+
 def test_completing_leads_to_the_next_task_of_the_filter_or_back_to_the_instance(
     browser, api, alice, tasks, sales, workers, view_engine
 ):
