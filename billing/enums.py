@@ -14,6 +14,13 @@ class Meter(StrEnum):
     INSTANCES = "instances"
 
 
+class PlanRequirement(StrEnum):
+    """What an organization needs before it gets anything priced. An approval also stands in for a card."""
+
+    CARD = "card"
+    APPROVAL = "approval"
+
+
 class BudgetBasis(StrEnum):
     """What a threshold compares with its budget."""
 

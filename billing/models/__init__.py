@@ -19,10 +19,12 @@ from billing.models.meters import (
 from billing.models.payments import Payer, Payment, ProviderEvent, Receivable
 from billing.models.plans import LimitException, PastSubscription, Plan, Subscription
 from billing.models.prices import Coupon, Price, PriceBook, Redemption
+from billing.models.service import Approval, ServiceRules, TermsAcceptance
 from billing.models.tax import VatRate
 
 __all__ = [
     "Adjustment",
+    "Approval",
     "BillingAccount",
     "Budget",
     "BudgetThreshold",
@@ -52,7 +54,9 @@ __all__ = [
     "RegionCost",
     "Resource",
     "Seller",
+    "ServiceRules",
     "Subscription",
+    "TermsAcceptance",
     "UnannouncedInvoice",
     "UsageSpan",
     "VatRate",

@@ -105,6 +105,9 @@ class Payer(AtProvider):
     card_id = models.CharField(max_length=255, blank=True)
     card_label = models.CharField(max_length=100, blank=True, verbose_name="card")
     card_changed_at = models.DateTimeField(null=True, blank=True)
+    # A member has removed this card. It is never charged again, even while the provider still has it.
+    removed_card_id = models.CharField(max_length=255, default="", db_default="", editable=False)
+    setup_started_at = models.DateTimeField(null=True, editable=False)
     is_card_refused = models.BooleanField(default=False, db_default=False, verbose_name="card must not be retried")
     # The installation's key belongs to another account or mode. The row stays, because that may be a mistake.
     is_elsewhere = models.BooleanField(default=False, db_default=False)
@@ -122,6 +125,11 @@ class Payer(AtProvider):
 
     def __str__(self) -> str:
         return str(self.organization)
+
+    @property
+    def has_card(self) -> bool:
+        """Whether there is a card that may be charged with the installation's key."""
+        return self.card_id not in ("", self.removed_card_id) and not self.is_elsewhere
 
 
 class ProviderEvent(models.Model):

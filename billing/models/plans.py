@@ -7,6 +7,7 @@ import uuid
 from django.db import models
 from django.db.models.functions import Now
 
+from billing.enums import PlanRequirement, choices_of
 from tenants.models import OwnedByOrganization
 
 _TOTAL = "The sum over all nodes of an organization’s clusters, also suspended ones. Empty: no limit."
@@ -22,6 +23,21 @@ class Plan(models.Model):
     max_credentials_per_cluster = models.PositiveIntegerField("credential limit per cluster")
     max_memory_mib = models.PositiveIntegerField("memory limit in MiB", null=True, blank=True, help_text=_TOTAL)
     max_disk_mib = models.PositiveIntegerField("disk limit in MiB", null=True, blank=True, help_text=_TOTAL)
+    is_offered = models.BooleanField(
+        "offered",
+        default=False,
+        db_default=False,
+        help_text="Under the service rules, visitors see this plan, and owners can choose it and leave it.",
+    )
+    requirement = models.CharField(
+        "anything priced requires",
+        max_length=8,
+        blank=True,
+        choices=choices_of(PlanRequirement),
+        default="",
+        db_default="",
+        help_text="Empty: nothing. Applies under the service rules. An operator’s approval also stands in for a card.",
+    )
 
     def __str__(self) -> str:
         return self.name

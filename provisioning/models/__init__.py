@@ -19,6 +19,7 @@ from provisioning.models.maintenance import MaintenanceWindow, PendingMaintenanc
 from provisioning.models.moves import HAS_REMAINS, Move
 from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
+from provisioning.models.sanctions import CaseStage, ClusterUse, SanctionCase
 from provisioning.models.self_tests import SelfTest
 from provisioning.models.sleep import SleepCalendar, SleepState
 from provisioning.models.stores import StoredFolder
@@ -35,11 +36,13 @@ __all__ = [
     "Announcement",
     "Backup",
     "BackupQuerySet",
+    "CaseStage",
     "Channel",
     "Cluster",
     "ClusterKeys",
     "ClusterQuerySet",
     "ClusterReading",
+    "ClusterUse",
     "FleetUpgrade",
     "Installation",
     "KeptFigures",
@@ -52,6 +55,7 @@ __all__ = [
     "Region",
     "RegionDay",
     "Release",
+    "SanctionCase",
     "SelfTest",
     "Size",
     "SleepCalendar",

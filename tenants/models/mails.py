@@ -39,6 +39,9 @@ class MailKind(models.TextChoices):
     CLOSURE = "closure"
     ADDRESS_CHANGED = "address_changed"
     DEPARTURE = "departure"
+    DEBT_NOTICE = "debt_notice"
+    DEBT_SETTLED = "debt_settled"
+    UNUSED_CLUSTER = "unused_cluster"
 
 
 class OutgoingMail(models.Model):

@@ -61,6 +61,9 @@ class User(AbstractBaseUser, PermissionsMixin):
     lost_addresses = ArrayField(models.CharField(max_length=254), default=list, db_default=[], editable=False)
     # Set while the account has a `Closure`, so that a request needs no query for that.
     closes_at = models.DateTimeField(null=True, editable=False)
+    # The terms of service that the user has accepted last.
+    terms_version = models.CharField(max_length=40, default="", db_default="", editable=False)
+    terms_accepted_at = models.DateTimeField(null=True, editable=False)
 
     objects = UserManager()
 

@@ -69,6 +69,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.StoredFolder", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterKeys", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterReading", "", "cluster__organization"),
+    OwnedTable("provisioning.ClusterUse", "", "cluster__organization"),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions"),
     OwnedTable("provisioning.TaskSubscription", "task subscriptions"),
     OwnedTable("provisioning.WaveMember", "", "cluster__organization"),
@@ -84,9 +85,15 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.Cluster", "clusters", hidden=("cleanup_error",)),
     OwnedTable("billing.Budget", "budgets"),
     OwnedTable("billing.BudgetThreshold", "budget thresholds"),
+    OwnedTable("billing.Approval", "approvals"),
     OwnedTable("billing.LimitException", "limit exceptions"),
-    OwnedTable("billing.Payer", "payment customers", hidden=("last_error", "card_id", "checkout_id")),
+    OwnedTable(
+        "billing.Payer", "payment customers", hidden=("last_error", "card_id", "removed_card_id", "checkout_id")
+    ),
+    # A debt that was written off still restricts its owner. Other cases have ended by now.
+    OwnedTable("provisioning.SanctionCase", "", is_kept=True, cleared={"hold_reason": ""}),
     # The books, unchanged.
+    OwnedTable("billing.TermsAcceptance", "accepted terms", is_kept=True),
     OwnedTable("billing.Invoice", "invoices", is_kept=True),
     OwnedTable("billing.InvoiceLine", "invoice lines", is_kept=True),
     OwnedTable("billing.UnannouncedInvoice", "", "invoice__organization", is_kept=True),
@@ -164,6 +171,7 @@ MENTIONS = (
     ("provisioning.Cluster", "suspension_reason"),
     ("provisioning.Operation", "actor_label"),
     ("provisioning.Orphan", "reason"),
+    ("provisioning.SanctionCase", "hold_reason"),
     ("provisioning.SleepCalendar", "confirmed_by"),
     ("admin.LogEntry", "object_repr"),
 )
