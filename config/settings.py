@@ -180,6 +180,7 @@ ACCOUNT_FORMS = {
     "add_email": "tenants.auth.forms.RestrictedAddEmailForm",
     "reset_password": "tenants.auth.forms.RestrictedResetPasswordForm",
 }
+ACCOUNT_PASSWORD_RESET_TOKEN_GENERATOR = "tenants.auth.reset_tokens.ResetTokenGenerator"  # noqa: S105
 ACCOUNT_LOGIN_METHODS = {"email"}
 ACCOUNT_SIGNUP_FIELDS = ["email*", "password1*"]
 ACCOUNT_USER_MODEL_USERNAME_FIELD = None

@@ -189,6 +189,7 @@ SENTENCES: dict[str, str] = {
     "operator.region.maintenance_begun": "Started a region’s maintenance",
     "operator.region.maintenance_ended": "Ended a region’s maintenance",
     "operator.user.appointed": "Made a user an operator",
+    "operator.user.address_unblocked": "Let a user’s address reset their password again",
     "operator.user.identity_unlinked": "Unlinked a user’s company sign-in",
     "operator.user.second_factor_reset": "Removed a user’s second factor",
     "organization.closed": "Completed the organization’s closure",

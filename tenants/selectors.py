@@ -27,8 +27,10 @@ from tenants.models import (
     MemberGroup,
     Membership,
     Organization,
+    User,
 )
 from tenants.paging import MAX_LIMIT, Page, Slice, slice_newest_first
+from tenants.recovery import IS_LOST
 from tenants.roles import Permission, Role, grantable_with
 
 FIRST_PAGE = Page(limit=MAX_LIMIT)
@@ -248,7 +250,9 @@ def invitation_tokens_of(actor: Actor, *, has_link: bool = False) -> list[str]:
     if not has_link:
         # A former member's address may have a new holder, so only the mail reveals such an invitation.
         former = FormerAddress.objects.filter(account_id=actor.principal_id, address=OuterRef("email"))
-        pending = pending.exclude(Exists(former.filter(organization=OuterRef("organization"))))
+        pending = pending.exclude(Exists(former.filter(IS_LOST | Q(organization=OuterRef("organization")))))
+        blocked = User.objects.filter(pk=actor.principal_id, lost_addresses__contains=[OuterRef("email")])
+        pending = pending.exclude(Exists(blocked))
     # An invitation whose pepper was removed has no valid token.
     return [tokens.token_of(row) for row in pending.order_by("-created_at") if tokens.find_invitation_pepper(row)]
 

@@ -32,6 +32,11 @@ class InvitationForm(AccessLimitsForm):
         widget=forms.EmailInput(attrs={"autocomplete": "off", "placeholder": "name@example.com"}),
         error_messages={"required": "Enter an e-mail address."},
     )
+    is_same_person = forms.BooleanField(
+        label="This is a returning member",
+        required=False,
+        help_text="They get the account and the tasks of the member who last had this address.",
+    )
     role = forms.ChoiceField(widget=forms.RadioSelect, initial=Role.DEVELOPER.value)
 
     def __init__(self, *args: Any, roles: Iterable[Role], **kwargs: Any) -> None:

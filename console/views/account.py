@@ -20,6 +20,8 @@ from tenants.actor import Actor
 from tenants.auth import sign_up
 from tenants.roles import Role, permissions_of
 from tenants.services.accounts import end_session
+from tenants.services.address_reuse import find_stand_in
+from tenants.services.invitations import has_earlier_holder
 
 
 @require_GET
@@ -77,7 +79,14 @@ def invitation(request: HttpRequest, token: str) -> HttpResponse:
         auth.actor_of(request), has_link=True
     )
     detail = selectors.presented_invitation(token)
-    context = {"invitation": detail, "is_own": is_own, "refusal": sign_up.refusal(detail.email, is_invited=True)}
+    is_stand_in = find_stand_in(detail.email, request.user.pk) is not None
+    context = {
+        "invitation": detail,
+        "is_own": is_own or is_stand_in,
+        "is_stand_in": is_stand_in,
+        "has_earlier_holder": has_earlier_holder(detail.email),
+        "refusal": sign_up.refusal(detail.email, is_invited=True),
+    }
     return render(request, "console/invitation.html", context)
 
 

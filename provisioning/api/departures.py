@@ -21,8 +21,8 @@ from tenants.services.departures import departures_of, get_departure
 
 _TAGS = ["members"]
 _UNSETTLED = (
-    "This cluster is not settled. Check that it runs, that you may manage its tasks, and that the successor may work "
-    "on them. Then try again."
+    "This cluster is not settled. Check that it runs, that you may manage its tasks and settings, and that the "
+    "successor may work on tasks. Then try again."
 )
 
 
@@ -38,9 +38,12 @@ class LeftoverShape(ResponseSchema):
     """Something that a former member has left."""
 
     kind = serializers.CharField(
-        help_text="`api_credential`, `cluster_credential`, `webhook`, `scim_token` or `tasks`."
+        help_text="`api_credential`, `cluster_credential`, `webhook`, `scim_token`, or in a cluster `tasks`, "
+        "`cluster_export`, `cluster_webhook`, `cluster_source` or `cluster_sender_key`. `cluster_settings` stands "
+        "for the last four if the cluster has failed."
     )
-    id = serializers.UUIDField(help_text="For `tasks`, the cluster's.")
+    id = serializers.UUIDField(help_text="For what is in a cluster, the cluster's.")
+    setting_id = serializers.CharField(help_text="The id of a cluster's export, webhook, source or sender key.")
     name = serializers.CharField(help_text="Empty if you may not read it.")
     last_used_at = serializers.DateTimeField(allow_null=True)
     task_count = serializers.IntegerField(allow_null=True, help_text=f"Counted up to {MAX_COUNTED}.")
@@ -60,7 +63,7 @@ class SettlementBody(StrictSerializer):
         required=False, allow_null=True, help_text="The member who gets the tasks. Without one, they are released."
     )
     keeps_credentials = serializers.BooleanField(
-        help_text="True hands credentials, webhooks and SCIM tokens to the successor. False revokes them."
+        help_text="True hands everything else to the successor too. False revokes or deletes it."
     )
 
 
@@ -104,5 +107,5 @@ class SettlementView(StrictView):
             actor=actor_in(request), departure_id=departure_id, **read_body(SettlementBody, request)
         )
         # The response is stored for its idempotency key, and a cluster's own message may quote workflow state.
-        left = [replace(it, problem=_UNSETTLED) if it.kind == "tasks" else it for it in left]
+        left = [replace(it, problem=_UNSETTLED) if it.is_in_cluster else it for it in left]
         return Response({"leftovers": LeftoverShape(left, many=True).data})

@@ -36,7 +36,7 @@ def delete_old_records() -> int:
     count = 0
     if days := settings.AUDIT_RETENTION_DAYS:
         cutoff = database_now() - timedelta(days=days)
-        count += delete_old_events(cutoff)
+        count += delete_old_events(cutoff, Cluster.objects.filter(deleted_at=None))
         count += delete_batch(LogEntry.objects.filter(action_time__lt=cutoff))
     if days := settings.RECORD_RETENTION_DAYS:
         cutoff = database_now() - timedelta(days=days)

@@ -105,7 +105,7 @@ RULES = {
     "claim_task": Rule("cluster.task_claimed", "Claimed a task"),
     "release_task": Rule("cluster.task_released", "Released a task"),
     "assign_task": Rule("cluster.task_assigned", "Handed a task over"),
-    "change_task": Rule("cluster.task_changed", "Changed a task’s due date or priority"),
+    "change_task": Rule("cluster.task_changed", "Changed a task’s due date, priority or candidates"),
     "complete_task": Rule("cluster.task_completed", "Completed a task"),
     "choose_task_columns": Rule(
         "cluster.task_columns_chosen", "Chose the columns of their task lists", once_within=timedelta(hours=1)

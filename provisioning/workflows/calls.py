@@ -20,10 +20,11 @@ from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound,
 from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
+from provisioning.domain.releases import is_at_least
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors import ClusterDetail
-from provisioning.workflows.contract import ViewRoute
+from provisioning.workflows.contract import ViewRoute, members_of
 from provisioning.workflows.task_moves import TaskMover
 from provisioning.workflows.task_people import identify
 from tenants import tokens
@@ -88,7 +89,12 @@ def make_task_mover(actor: Actor, cluster: ClusterDetail, deadline: float | None
         token = tokens.issue_view_token(manager, cluster.row.audience_id, identity)
         return send(manager, cluster, route, target, encode(body) if body else None, token=token)
 
-    return TaskMover(cluster.row, call, deadline or time.monotonic() + _MOVING_SECONDS)
+    # During an upgrade, a node of the previous release would ignore the replacement.
+    rollout = cluster.situation.rollout
+    previous = rollout.previous_release if rollout and not rollout.is_committed else ""
+    since = members_of("TaskUpdate")["replace_candidate"]["since"]
+    moves_candidates = all(is_at_least(it, since) for it in (cluster.situation.release, previous) if it)
+    return TaskMover(cluster.row, call, deadline or time.monotonic() + _MOVING_SECONDS, moves_candidates)
 
 
 def encode(body: Mapping[str, Any]) -> bytes:

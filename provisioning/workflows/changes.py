@@ -60,7 +60,7 @@ def change(
         policy.enforce(channels_refusal(cluster))
     if operation == "deploy_models" and content.get("separately"):
         policy.enforce(report_refusal(cluster))
-    if operation in ("start_repair", "complete_task", "start_instance", "deploy_models"):
+    if operation in ("start_repair", "change_task", "complete_task", "start_instance", "deploy_models"):
         check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from itertools import islice
 from uuid import UUID
@@ -16,6 +16,7 @@ from provisioning import selectors
 from provisioning.errors import NoView
 from provisioning.models import Cluster
 from provisioning.workflows.calls import make_task_mover
+from provisioning.workflows.left_settings import find_settings, settle_setting
 from provisioning.workflows.task_moves import TaskMover
 from provisioning.workflows.task_people import check_assignee, placeholder_of
 from tenants import audit
@@ -31,6 +32,8 @@ from tenants.services.webhooks.subscriptions import delete_webhook
 MAX_COUNTED = 500
 _SECONDS = 15
 _UNFINISHED = "Some tasks are not moved yet. Send the request again."
+_NEEDS_UPGRADE = "If they name the person as a candidate user, complete them or upgrade the cluster first."
+_NO_TIME = "There was no time left to ask this cluster. Try again."
 # Each kind of item, with the permissions to see it and to decide on it.
 _RIGHTS = {
     "api_credential": (Permission.CREDENTIALS_READ, Permission.API_CREDENTIALS_WRITE),
@@ -42,7 +45,7 @@ _RIGHTS = {
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """A credential, a webhook or a SCIM token, or with the kind "tasks" a cluster's open tasks."""
+    """A credential, a webhook or a SCIM token, or something in the cluster that `id` and `name` then stand for."""
 
     kind: str
     id: UUID
@@ -50,12 +53,18 @@ class Leftover:
     last_used_at: datetime | None = None
     task_count: int | None = None
     problem: str = ""
+    setting_id: str = ""
+
+    @property
+    def is_in_cluster(self) -> bool:
+        """Whether a cluster stores it. Its problem may then quote workflow state."""
+        return self.kind not in _RIGHTS
 
 
 def list_leftovers(actor: Actor, departure: Departure) -> list[Leftover]:
     """Return what the actor may see of a former member's leftovers. Calls the clusters."""
     found = [_describe(actor, item) for item in list_items(actor.organization, departure.item_ids)]
-    return found + sorted(_visit_clusters(actor, departure, None), key=lambda it: (it.name, it.id))
+    return found + sorted(_visit_clusters(actor, departure, None, None), key=lambda it: (it.name, it.id))
 
 
 def settle_departure(
@@ -71,18 +80,21 @@ def settle_departure(
     if successor is None and (successor_id or keeps_credentials):
         raise InvalidRequest("Choose a member of the organization as the successor.", field="successor_id")
     address = successor.user.email if successor else ""
+    heir = successor if keeps_credentials else None
     # The clusters come first, so that no credential stays locked while one of them is slow.
-    left = list(_visit_clusters(actor, departure, address))
+    left = list(_visit_clusters(actor, departure, address, heir))
     for item in list_items(actor.organization, departure.item_ids):
         try:
-            _settle_item(actor.for_revoking(), item, successor if keeps_credentials else None)
+            _settle_item(actor.for_revoking(), item, heir)
         except ControlPlaneError as error:
             left.append(_describe(actor, item, error.message))
     changes = {"email": (departure.email, None), "successor": (None, address or None), "complete": (None, not left)}
     audit.record(actor, action="departure.settled", target=departure, changes=changes)
     stored = Departure.objects.filter(pk=departure.pk)
     if left:
-        stored.update(item_ids=[it.id for it in left if it.kind != "tasks"])
+        stored.update(item_ids=[it.id for it in left if not it.is_in_cluster])
+        if not any(it.kind == "cluster_settings" for it in left):
+            stored.update(setting_ids=[])
     else:
         stored.delete()
     return left
@@ -103,12 +115,21 @@ def _settle_item(actor: Actor, item: Item, successor: Membership | None) -> None
         revoke_credential(actor=actor, credential_id=item.pk)
 
 
-def _visit_clusters(actor: Actor, departure: Departure, successor: str | None) -> Iterator[Leftover]:
-    """Yield the clusters in which tasks remain or may remain. Without a `successor`, only count the tasks."""
+def _visit_clusters(
+    actor: Actor, departure: Departure, successor: str | None, heir: Membership | None
+) -> Iterator[Leftover]:
+    """Yield what remains or may remain in the clusters. Without a `successor`, change nothing."""
     deadline = time.monotonic() + _SECONDS
     # A random order lets a repeated request get past a cluster that uses up the time.
     for row in Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("?"):
-        count, problem = None, "There was no time left to ask this cluster. Try again."
+        name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
+        if departure.setting_ids:
+            unread = Leftover("cluster_settings", row.pk, name, problem=_NO_TIME)
+            if time.monotonic() < deadline:
+                yield from _visit_settings(actor, unread, departure, heir, is_settling=successor is not None)
+            else:
+                yield unread
+        count, problem = None, _NO_TIME
         try:
             actor.require(Permission.TASKS_MANAGE)
             if time.monotonic() < deadline:
@@ -119,22 +140,43 @@ def _visit_clusters(actor: Actor, departure: Departure, successor: str | None) -
         except ControlPlaneError as error:
             problem = error.message
         if count or problem:
-            name = row.name if Permission.CLUSTERS_READ in actor.permissions else ""
             yield Leftover("tasks", row.pk, name, task_count=count, problem=problem)
+
+
+def _visit_settings(
+    actor: Actor, unread: Leftover, departure: Departure, heir: Membership | None, *, is_settling: bool
+) -> Iterator[Leftover]:
+    """Yield the settings that remain in one cluster, or `unread` if the cluster fails."""
+    try:
+        cluster = selectors.cluster(actor, unread.id)
+        for kind, setting_id in find_settings(actor, cluster, departure.setting_ids):
+            if is_settling:
+                settle_setting(actor, cluster, kind, setting_id, heir)
+            else:
+                yield replace(unread, kind=f"cluster_{kind}", setting_id=setting_id, problem="")
+    except NoView:
+        return
+    except ControlPlaneError as error:
+        yield replace(unread, problem=error.message)
 
 
 def _visit(actor: Actor, mover: TaskMover, departure: Departure, successor: str | None) -> tuple[int | None, str]:
     known = former_addresses(actor.organization)
     own = known.filter(membership_id=departure.pk)
     if mover.clear(list(known.filter(address__in=own.values("address")))):
-        return None, _UNFINISHED
+        return None, _UNFINISHED if mover.moves_candidates else f"{_UNFINISHED} {_NEEDS_UPGRADE}"
     assignees = [placeholder_of(row) if row.reused_at else row.address for row in own]
-    count = len(list(islice(mover.list_tasks(assignees), MAX_COUNTED)))
+    lists = ("mine", "groups") if mover.moves_candidates else ("mine",)
+    keys = {task["key"] for name in lists for task in islice(mover.list_tasks(assignees, name), MAX_COUNTED)}
+    count = min(len(keys), MAX_COUNTED)
     if successor is None or not count:
         return count, ""
     if successor:
         check_assignee(actor, mover.cluster.pk, successor, mover.clear)
-    return None, "" if mover.move(assignees, successor) else _UNFINISHED
+    is_complete = mover.move(assignees, successor)
+    if is_complete and mover.moves_candidates:
+        is_complete = mover.replace_candidates(assignees, successor)
+    return None, "" if is_complete else _UNFINISHED
 
 
 def _kind_of(item: Item) -> str:

@@ -1,4 +1,4 @@
-"""Moves the open tasks of an address to another assignee. Nothing about them reaches the database."""
+"""Moves the open tasks of an address to another person. Nothing about them reaches the database."""
 
 from __future__ import annotations
 
@@ -30,11 +30,13 @@ class TaskMover:
     cluster: Cluster
     call: Call
     deadline: float
+    # Earlier engine releases cannot replace a candidate user.
+    moves_candidates: bool
 
-    def list_tasks(self, assignees: Collection[str]) -> Iterator[Json]:
-        """Yield the open tasks of these assignees. Raises `Conflict` if a cell does not answer."""
+    def list_tasks(self, assignees: Collection[str], name: str) -> Iterator[Json]:
+        """Yield the open tasks on a list of these people. Raises `Conflict` if a cell does not answer."""
         identity = [digest_of("user", it) for it in assignees]
-        parameters = {"list": "mine", "limit": _PAGE_SIZE}
+        parameters = {"list": name, "limit": _PAGE_SIZE}
         while identity:
             page = self.call(ROUTES["list_tasks"], f"tasks?{urlencode(parameters)}", None, identity)
             if page.get("view", {}).get("missing_cells"):
@@ -47,14 +49,26 @@ class TaskMover:
     def move(self, assignees: Collection[str], successor: str, *, before: datetime | None = None) -> bool:
         """Assign their tasks to the successor, or with "" release them. Return whether none is left."""
         route = ROUTES["assign_task" if successor else "release_task"]
+        change = {"assignee": successor} if successor else {}
+        tasks = _created_before(self.list_tasks(assignees, "mine"), before)
+        return self._send(route, ((it["key"], {"expected_assignee": it["assignee"], **change}) for it in tasks))
+
+    def replace_candidates(self, names: Collection[str], successor: str, *, before: datetime | None = None) -> bool:
+        """Make the successor a candidate in their place, or with "" remove them. Return whether none is left."""
+        changes = (
+            (task["key"], {"replace_candidate": {"user": name, "successor": successor}})
+            for name in names
+            if name != successor
+            for task in _created_before(self.list_tasks([name], "groups"), before)
+        )
+        return self._send(ROUTES["change_task"], changes) if self.moves_candidates else not any(changes)
+
+    def _send(self, route: ViewRoute, changes: Iterator[tuple[str, Json]]) -> bool:
         is_complete = True
-        for task in self.list_tasks(assignees):
-            if before and datetime.fromisoformat(task["created_at"]) > before:
-                continue
-            body = {"expected_assignee": task["assignee"]} | ({"assignee": successor} if successor else {})
+        for key, body in changes:
             try:
                 with suppress(NotFound):
-                    self.call(route, route.fill(task["key"]), body, ())
+                    self.call(route, route.fill(key), body, ())
             except Conflict:
                 is_complete = False
             if time.monotonic() > self.deadline:
@@ -71,7 +85,8 @@ class TaskMover:
             if row.reused_at is None or place in row.cleared_in:
                 continue
             # An older holder's tasks go first, or they would be taken for this one's.
-            if not unfinished and self.move([row.address], _heir_of(row), before=row.reused_at):
+            steps = (self.move, self.replace_candidates)
+            if not unfinished and all(step([row.address], _heir_of(row), before=row.reused_at) for step in steps):
                 cleared.append(row.pk)
             else:
                 unfinished.append(row)
@@ -83,6 +98,10 @@ class TaskMover:
         )
         FormerAddress.objects.filter(pk__in=cleared).update(cleared_in=appended)
         return unfinished
+
+
+def _created_before(tasks: Iterator[Json], moment: datetime | None) -> Iterator[Json]:
+    return (it for it in tasks if moment is None or datetime.fromisoformat(it["created_at"]) <= moment)
 
 
 def _heir_of(row: FormerAddress) -> str:

@@ -24,6 +24,7 @@ from tenants.admin.forms import ReasonForm, RolesField
 from tenants.admin.impact import Impact, on_one
 from tenants.auth import ORGANIZATION_KEY, support_session
 from tenants.models import Membership, Organization, User
+from tenants.recovery import may_recover
 from tenants.roles import Role
 from tenants.services import accounts, organizations, support_access
 from tenants.services.operator import operator_tokens, support
@@ -155,6 +156,7 @@ class UserAdmin(OperatorAdmin):
         "roles",
         "second_factor",
         "company_sign_in",
+        "password_reset",
         "date_joined",
         "last_login",
     )
@@ -195,6 +197,7 @@ class UserAdmin(OperatorAdmin):
             "max_free_organizations",
             "second_factor",
             "company_sign_in",
+            "password_reset",
             "date_joined",
             "last_login",
         )
@@ -215,12 +218,14 @@ class UserAdmin(OperatorAdmin):
             operator_tokens.delete_tokens(user=form.instance)
 
     def get_urls(self) -> list[URLPattern]:
-        """Add the reset and unlink URLs ahead of Django's catch-all object URL."""
+        """Add the URLs for locked-out users ahead of Django's catch-all object URL."""
         view = self.admin_site.admin_view(self.reset_second_factor)
         reset = path("<uuid:object_id>/reset-second-factor/", view, name="tenants_user_reset_second_factor")
         view = self.admin_site.admin_view(self.unlink_identities)
         unlink = path("<uuid:object_id>/unlink-company-sign-in/", view, name="tenants_user_unlink_identities")
-        return [reset, unlink, *super().get_urls()]
+        view = self.admin_site.admin_view(self.unblock_address)
+        unblock = path("<uuid:object_id>/unblock-address/", view, name="tenants_user_unblock_address")
+        return [reset, unlink, unblock, *super().get_urls()]
 
     @admin.display
     def second_factor(self, user: User) -> str:
@@ -282,4 +287,33 @@ class UserAdmin(OperatorAdmin):
                 "deactivate the account instead."
             ),
             success="Company sign-in was unlinked.",
+        )
+
+    @admin.display
+    def password_reset(self, user: User) -> str:
+        """Show whether the primary address can reset the password, with a link to unblock it."""
+        if may_recover(user, user.email):
+            return "Allowed"
+        url = reverse("admin:tenants_user_unblock_address", args=[user.pk])
+        return format_html('Blocked, because the address may have a new holder. <a href="{}">Unblock address</a>', url)
+
+    def unblock_address(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Undo a block that an organization has caused by mistake."""
+        user = get_object_or_404(User, pk=object_id)
+
+        def unblock() -> None:
+            if user.is_staff and not request.user.is_superuser:
+                raise NotPermitted("Only a superuser can unblock an operator’s address.")
+            support.unblock_address(actor=operator_of(request), user=user)
+
+        return self.confirm(
+            request,
+            user,
+            unblock,
+            title="Unblock address",
+            explanation=(
+                "Whoever reads this mailbox can then reset the password, and use all of the account’s organizations. "
+                "First ask the company whether the address still belongs to the same person."
+            ),
+            success="The address can reset the password again.",
         )

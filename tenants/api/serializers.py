@@ -49,6 +49,11 @@ class InvitationBody(StrictSerializer):
     email = _Email(max_length=254)
     role = _GrantableRole()
     limits = AccessLimits()
+    is_same_person = serializers.BooleanField(
+        required=False,
+        help_text="True if the former member who last had this address returns. By default, the invited person "
+        "gets none of that member's tasks, and cannot reset that member's password.",
+    )
 
 
 class InvitationChangeBody(StrictSerializer):

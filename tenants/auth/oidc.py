@@ -29,6 +29,7 @@ from tenants.outbound import OutboundFailed
 from tenants.recovery import may_recover
 from tenants.services import accounts
 from tenants.services.federation.account_addresses import follow_provider
+from tenants.services.invitations import create_next_holder
 
 log = logging.getLogger(__name__)
 
@@ -100,7 +101,7 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
         try:
             with transaction.atomic():
                 address = _verified_address(sociallogin)
-                user = _account_of(request, address)
+                user = _account_of(request, address, sociallogin.state.get("next") or "")
                 identity = accounts.link_identity(
                     actor=actor_for(request, user), user=user, provider=PROVIDER_ID, uid=sociallogin.account.uid
                 )
@@ -113,8 +114,9 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
 def _follow_address(request: HttpRequest, login: SocialLogin) -> None:
     user = cast(User, login.user)
     for address in login.email_addresses:
-        if address.verified and user.is_active and not sign_up.address_refusal(address.email):
-            follow_provider(actor=actor_for(request, user), user=user, address=address.email)
+        if address.verified and user.is_active:
+            is_accepted = not sign_up.address_refusal(address.email)
+            follow_provider(actor=actor_for(request, user), user=user, address=address.email, is_accepted=is_accepted)
 
 
 def _verified_address(login: SocialLogin) -> str:
@@ -136,8 +138,12 @@ def _verified_address(login: SocialLogin) -> str:
     return str(address.email)
 
 
-def _account_of(request: HttpRequest, address: str) -> User:
+def _account_of(request: HttpRequest, address: str, target: str) -> User:
     """Return the account to link. A further address is easy to add and remove unnoticed, and the link would stay."""
+    if (token := sign_up.next_holders_token(target, address)) and not sign_up.refusal(address, is_invited=True):
+        user = create_next_holder(token=token)
+        sign_up.record_creation(request, user)
+        return user
     user = accounts.find_owner(address=address) or _sign_up(request, address)
     if user.email.lower() != address:
         raise NotPermitted(
@@ -145,7 +151,10 @@ def _account_of(request: HttpRequest, address: str) -> User:
             "then make the address primary or remove it. If you cannot, ask an operator for help."
         )
     if not may_recover(user, address):
-        raise NotPermitted(f"The account of its previous holder still has {address}. Ask an operator for help.")
+        raise NotPermitted(
+            f"The account of its previous holder still has {address}. "
+            "Open the link of an invitation to get your own account, or ask an operator for help."
+        )
     return user
 
 
@@ -154,10 +163,7 @@ def _sign_up(request: HttpRequest, address: str) -> User:
     user = accounts.claim_address(address=address)
     if not user.is_staff and (refusal := sign_up.refusal(address, is_invited=sign_up.has_invitation(request, user))):
         raise NotPermitted(f"{address} has no account. {refusal}")
-    for action in ("account.created", "account.address_confirmed"):
-        accounts.record_account_change(
-            actor=actor_for(request, user), user=user, action=action, changes={"email": (None, address)}
-        )
+    sign_up.record_creation(request, user)
     return user
 
 

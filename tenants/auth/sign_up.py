@@ -15,6 +15,8 @@ from tenants.auth import actor_for
 from tenants.mail import INVITATION_PATH
 from tenants.models import User
 from tenants.scoping import scope
+from tenants.services import record_account_change
+from tenants.services.invitations import has_earlier_holder
 
 
 def is_in_domains(address: str, domains: Collection[str]) -> bool:
@@ -78,10 +80,32 @@ def has_invitation(request: HttpRequest, user: User) -> bool:
     return bool(selectors.invitation_tokens_of(actor_for(request, user)))
 
 
-@transaction.atomic
+def record_creation(request: HttpRequest, user: User) -> None:
+    """Audit a new account whose address needs no confirmation."""
+    for action in ("account.created", "account.address_confirmed"):
+        changes = {"email": (None, user.email)}
+        record_account_change(actor=actor_for(request, user), user=user, action=action, changes=changes)
+
+
+def next_holders_token(path: str, address: str) -> str:
+    """Return the token in an invitation's path, if its address needs an account beside an earlier holder's, or ""."""
+    if _address_invited_by(path) == address and has_earlier_holder(address):
+        return path.removeprefix(INVITATION_PATH)
+    return ""
+
+
+def target_of(request: HttpRequest) -> str:
+    """Return the page to which the visitor continues."""
+    return request.POST.get("next") or request.GET.get("next", "")
+
+
 def invited_address(request: HttpRequest) -> str | None:
     """Return the address of the pending invitation that this request came from. Its link proves ownership."""
-    path = request.POST.get("next") or request.GET.get("next", "")
+    return _address_invited_by(target_of(request))
+
+
+@transaction.atomic
+def _address_invited_by(path: str) -> str | None:
     if not path.startswith(INVITATION_PATH):
         return None
     try:

@@ -21,6 +21,8 @@ class Departure(OwnedByOrganization):
     email = models.CharField(max_length=254)
     # The credentials, webhooks and SCIM tokens whose secrets the member may know.
     item_ids = ArrayField(models.UUIDField(), default=list)
+    # Likewise the random ids of exports, webhooks, sources and sender keys, which the clusters store.
+    setting_ids = ArrayField(models.CharField(max_length=19), default=list, db_default=[])
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
 

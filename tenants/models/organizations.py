@@ -144,6 +144,8 @@ class Invitation(OwnedByOrganization):
     role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
     limits = models.JSONField(null=True, editable=False)
     token_digest = models.CharField(max_length=64, unique=True)
+    # The sender has stated that this is the member who had the address last.
+    is_same_person = models.BooleanField(default=False, db_default=False, editable=False)
     invited_by = models.CharField(max_length=254, blank=True, db_default="")
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     expires_at = models.DateTimeField()

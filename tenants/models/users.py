@@ -57,7 +57,7 @@ class User(AbstractBaseUser, PermissionsMixin):
     )
     # Those that the user owned or administered when they were suspended. Leaving one does not change this.
     suspended_organization_ids = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
-    # These reset no password: a directory has tried to rename them, or a closed organization had blocked them.
+    # These may have a new holder, although no `FormerAddress` says so. See `tenants.recovery`.
     lost_addresses = ArrayField(models.CharField(max_length=254), default=list, db_default=[], editable=False)
     # Set while the account has a `Closure`, so that a request needs no query for that.
     closes_at = models.DateTimeField(null=True, editable=False)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from uuid import UUID, uuid4
 
 from allauth.account.models import EmailAddress
@@ -10,7 +9,7 @@ from allauth.account.models import EmailAddress
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, Membership, ScimUser, User
-from tenants.recovery import confirmed_addresses
+from tenants.recovery import LEAVING, confirmed_addresses, is_lost
 from tenants.scoping import acting_as
 from tenants.services import accounts
 from tenants.services.former_addresses import (
@@ -18,20 +17,32 @@ from tenants.services.former_addresses import (
 )
 
 
-def free_address(actor: Actor, organization_id: UUID, address: str, *, after: Collection[AddressLoss] = ()) -> bool:
-    """Take an address from the account of its previous holder, who was renamed or has lost it in a way in `after`.
+def free_address(actor: Actor, organization_id: UUID, address: str, *, returning_id: UUID | None = None) -> bool:
+    """Take an address from the account of its previous holder, unless that is known to be `returning_id`.
 
     Return False if that account keeps it. The new holder then needs `create_stand_in`.
     """
     user = accounts.find_owner(address=address)
-    lost = former_addresses(organization_id).filter(address=address, reason__in=[AddressLoss.RENAMED, *after])
-    if user is None or not lost.filter(account_id=user.pk).exists():
+    if user is None:
         return True
-    is_member = Membership.objects.for_organization(organization_id).filter(user=user).exists()
-    if is_member or is_shared_account(user, organization_id):
+    rows = former_addresses(organization_id).filter(address=address, account_id=user.pk)
+    is_renamed = rows.filter(reason=AddressLoss.RENAMED).exists()
+    if Membership.objects.for_organization(organization_id).filter(user=user).exists():
+        return not is_renamed
+    is_other_person = user.pk != returning_id and (rows.filter(reason__in=LEAVING).exists() or is_lost(user, address))
+    if not is_renamed and not is_other_person:
+        return True
+    if is_shared_account(user, organization_id):
         return False
     take_address(actor, organization_id, user, address)
     return True
+
+
+def find_stand_in(address: str, account_id: UUID | None) -> User | None:
+    """Return this account if it is a stand-in for the address."""
+    if account_id is None:
+        return None
+    return User.objects.filter(pk=account_id, email=stand_in_address(address, account_id)).first()
 
 
 def create_stand_in(address: str) -> User:

@@ -9,9 +9,20 @@ from django.db.models import Q, QuerySet
 
 from common.errors import NotFound
 from tenants.actor import Actor
-from tenants.models import AddressLoss, AuditEvent, Credential, Departure, MailKind, Membership, ScimToken, Webhook
+from tenants.models import (
+    AddressLoss,
+    AuditEvent,
+    Credential,
+    Departure,
+    FormerAddress,
+    MailKind,
+    Membership,
+    ScimToken,
+    Webhook,
+)
 from tenants.models.organizations import IS_UNLIMITED
 from tenants.roles import Permission, Role
+from tenants.services.accounts import find_owner
 from tenants.services.former_addresses import addresses_of, former_addresses, record_loss
 from tenants.services.mails import queue_mail
 
@@ -20,6 +31,13 @@ Item = Credential | Webhook | ScimToken
 REVEALING = (
     *("credential.created", "credential.secret_added", "credential.trust_rule_added", "credential.trust_rule_changed"),
     *("webhook.created", "webhook.changed", "webhook.secret_rotated", "scim_token.created"),
+)
+# The same for what a cluster stores. Such an event has the setting's id under the name of its kind.
+SETTING_KINDS = ("export", "webhook", "source", "sender_key")
+REVEALING_SETTINGS = (
+    *("cluster.export_created", "cluster.export_changed", "cluster.export_secret_rotated"),
+    *("cluster.webhook_created", "cluster.webhook_changed", "cluster.webhook_secret_rotated"),
+    *("cluster.source_created", "cluster.source_changed", "cluster.sender_key_created"),
 )
 HANDED_OVER = "departure.item_handed_over"
 
@@ -55,15 +73,41 @@ def record_departure(member: Membership) -> None:
     earlier = former_addresses(organization_id).filter(membership_id=member.pk).values_list("account_id", flat=True)
     accounts = [str(it) for it in {member.user_id, *earlier}]
     events = AuditEvent.objects.for_organization(organization_id).filter(
-        Q(action__in=REVEALING, actor_id__in=accounts) | Q(action=HANDED_OVER, changes__account__1__in=accounts)
+        Q(action__in=REVEALING + REVEALING_SETTINGS, actor_id__in=accounts)
+        | Q(action=HANDED_OVER, changes__account__1__in=accounts)
     )
     items = list_items(organization_id, set(events.values_list("target_id", flat=True)))
+    changes = events.filter(changes__has_any_keys=SETTING_KINDS).values_list("changes", flat=True)
+    setting_ids = sorted({it[kind][1] for it in changes for kind in SETTING_KINDS if kind in it})
     Departure.objects.create(
-        pk=member.pk, organization_id=organization_id, email=member.user.email, item_ids=[it.pk for it in items]
+        pk=member.pk,
+        organization_id=organization_id,
+        email=member.user.email,
+        item_ids=[it.pk for it in items],
+        setting_ids=setting_ids,
     )
-    if items:
+    if items or setting_ids:
         admins = Membership.objects.for_organization(organization_id).filter(
             IS_UNLIMITED, role__in=(Role.OWNER, Role.ADMIN), user__is_active=True
         )
         for admin in admins.exclude(pk=member.pk).select_related("user"):
             queue_mail(kind=MailKind.DEPARTURE, address=admin.user.email, user=admin.user, subject_id=str(member.pk))
+
+
+def recall_departure(organization_id: UUID, address: str) -> None:
+    """Record the departure of a member whom an earlier release has removed, which left only an audit event."""
+    user = find_owner(address=address)
+    if user is None or former_addresses(organization_id).filter(address=address).exists():
+        return
+    removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
+    removal = removals.filter(changes__email__0=address, at__gte=user.date_joined).order_by("at").last()
+    if removal is None or Membership.objects.for_organization(organization_id).filter(user=user).exists():
+        return
+    Departure.objects.get_or_create(pk=removal.target_id, organization_id=organization_id, defaults={"email": address})
+    FormerAddress.objects.create(
+        organization_id=organization_id,
+        membership_id=removal.target_id,
+        account_id=user.pk,
+        address=address,
+        reason=AddressLoss.LEFT,
+    )

@@ -8,9 +8,7 @@ from django.db.models import QuerySet
 from django.db.models.functions import Now
 
 from tenants.models import AddressLoss, Departure, FormerAddress, Membership
-from tenants.recovery import confirmed_addresses
-
-LEAVING = (AddressLoss.LEFT, AddressLoss.DELETED)
+from tenants.recovery import LEAVING, confirmed_addresses
 
 
 def former_addresses(organization_id: UUID) -> QuerySet[FormerAddress]:
@@ -39,11 +37,18 @@ def record_loss(member: Membership, address: str, reason: AddressLoss) -> bool:
     return True
 
 
-def record_recovery(member: Membership, address: str) -> None:
-    """Record that a rename gives the member an address back, if they had it before."""
+def record_recovery(member: Membership, address: str) -> UUID | None:
+    """Record that a rename gives the member an address back. Return the account with which they had it, if any."""
     own = former_addresses(member.organization_id).filter(membership_id=member.pk, address=address)
+    account_id = own.values_list("account_id", flat=True).last()
     own.filter(reused_at=None).delete()
     own.update(reason=AddressLoss.MOVED)
+    return account_id
+
+
+def find_leaver(organization_id: UUID, address: str) -> FormerAddress | None:
+    """Return the record of the member who has last left with this address."""
+    return former_addresses(organization_id).filter(address=address, reason__in=LEAVING).last()
 
 
 def record_arrival(member: Membership, *, former_account_id: UUID | None = None) -> None:

@@ -10,25 +10,32 @@ from allauth.account.models import EmailAddress
 from django.core.exceptions import ValidationError
 from django.core.validators import validate_email
 from django.db import transaction
+from django.db.models import Q
 from django.db.models.functions import Now
 
 from common.errors import EntitlementExceeded, NotFound, NotPermitted
 from tenants import audit, tokens
-from tenants.actor import Actor, PrincipalKind
+from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.errors import BeingClosed, InvalidMember, InvitationUnusable
 from tenants.limits import Limits
-from tenants.models import AddressLoss, Invitation, MailKind, Membership, Organization, User
+from tenants.models import AddressLoss, Domain, Invitation, MailKind, Membership, Organization, User
+from tenants.recovery import LEAVING, may_recover
 from tenants.roles import Permission
 from tenants.scoping import OrganizationQuerySet, acting_in
 from tenants.selectors import UNSET, Unset
+from tenants.services import accounts
 from tenants.services.address_reuse import (
+    create_stand_in,
+    find_stand_in,
     free_address,
 )
 from tenants.services.delegation import require_rights_of
-from tenants.services.former_addresses import former_addresses, record_arrival
+from tenants.services.departures import recall_departure
+from tenants.services.former_addresses import find_leaver, former_addresses, record_arrival
 from tenants.services.grants import end_lapsed_grants, find_lapsed
 from tenants.services.limits import save_limits
+from tenants.services.lost_addresses import allow_resets, block_resets
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import grantable_role, lock_organization
 
@@ -40,9 +47,18 @@ MemberLimit = Callable[[UUID], int]
 
 @transaction.atomic
 def invite_member(
-    *, actor: Actor, email: str, role: str, member_limit: MemberLimit, limits: Limits | None = None
+    *,
+    actor: Actor,
+    email: str,
+    role: str,
+    member_limit: MemberLimit,
+    limits: Limits | None = None,
+    is_same_person: bool = False,
 ) -> Invitation:
     """Invite an address and mail the link. Pending invitations count as members.
+
+    A former member's address may have a new holder. Only with `is_same_person` does the mailbox open that member's
+    account, and do their tasks return.
 
     Raises:
         InvalidMember: the address is invalid, already a member or already invited, or the role cannot be granted.
@@ -55,10 +71,7 @@ def invite_member(
     organization = lock_organization(actor.organization)
     end_lapsed_grants(organization.pk)
     _require_new_address(organization, address)
-    if not free_address(actor, organization.pk, address, after=[AddressLoss.DELETED]):
-        # The invited person must not reset the password of the previous holder's account.
-        deleted = former_addresses(organization.pk).filter(address=address, reason=AddressLoss.DELETED)
-        deleted.filter(reused_at=None).update(reused_at=Now())
+    _record_holder(organization.pk, address, is_same_person=is_same_person)
     require_seat(organization, member_limit, pending=pending_invitations(organization.pk).count())
     expires_at = database_now() + INVITATION_LIFETIME
     invitation = Invitation(
@@ -66,19 +79,60 @@ def invite_member(
         organization=organization,
         email=address,
         role=new_role.value,
+        is_same_person=is_same_person,
         invited_by=actor.label,
         expires_at=expires_at,
     )
     invitation.token_digest = tokens.digest(tokens.invitation_token(invitation.pk, expires_at))
     invitation.save(force_insert=True)
+    stated = {"is_same_person": (None, True)} if is_same_person else {}
     audit.record(
         actor,
         action="invitation.created",
         target=invitation,
-        changes={"email": (None, address), "role": (None, new_role.value), **save_limits(invitation, limits)},
+        changes={"email": (None, address), "role": (None, new_role.value), **save_limits(invitation, limits), **stated},
     )
     queue_mail(kind=MailKind.INVITATION, address=address, invitation=invitation)
     return invitation
+
+
+def _record_holder(organization_id: UUID, address: str, *, is_same_person: bool) -> None:
+    """Let the statement about a leaver's address outlast the invitation, if the organization owns the domain."""
+    recall_departure(organization_id, address)
+    leaver = find_leaver(organization_id, address)
+    domains = Domain.objects.for_organization(organization_id).exclude(verified_at=None)
+    if leaver and domains.filter(name=address.rpartition("@")[2]).exists():
+        record = allow_resets if is_same_person else block_resets
+        record(account_id=leaver.account_id, address=address)
+
+
+def find_returning_account(organization_id: UUID, address: str, *, subject: str = "") -> UUID | None:
+    """Return the account of the address's last holder, if an invitation or the subject says that they are back."""
+    leaver = find_leaver(organization_id, address)
+    if leaver is None:
+        return None
+    is_proven = bool(subject) and subject == leaver.subject_digest
+    stated = pending_invitations(organization_id).filter(email=address, is_same_person=True)
+    return leaver.account_id if is_proven or stated.exists() else None
+
+
+def has_earlier_holder(address: str) -> bool:
+    """Return whether the address belongs to an account that its mailbox does not open."""
+    holder = accounts.find_owner(address=address)
+    return holder is not None and not may_recover(holder, address)
+
+
+@transaction.atomic
+def create_next_holder(*, token: str) -> User:
+    """Create an account for whoever has the link to an address that `has_earlier_holder`. Raises `Conflict`."""
+    invitation = _find_by_token(token)
+    with acting_in(invitation.organization_id):
+        lock_organization(invitation.organization_id)
+        _require_usable(invitation)
+        free_address(SYSTEM, invitation.organization_id, invitation.email)
+    if accounts.find_owner(address=invitation.email):
+        return create_stand_in(invitation.email)
+    return accounts.claim_address(address=invitation.email)
 
 
 @transaction.atomic
@@ -128,12 +182,10 @@ def revoke_invitation(*, actor: Actor, invitation_id: UUID) -> None:
 
 
 @transaction.atomic
-def accept_invitation(
-    *, actor: Actor, token: str, member_limit: MemberLimit, awaited_address: str = ""
-) -> Organization:
-    """Accept an invitation. The user must have confirmed the address that it was sent to.
+def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit, subject: str = "") -> Organization:
+    """Accept an invitation. The user must have confirmed the address that it was sent to, or stand in for it.
 
-    Only the organization's provider may name an `awaited_address`, which then counts as confirmed.
+    Only the organization's provider may name a `subject`, which recognizes a returning member.
 
     Raises:
         InvitationUnusable: accepted, revoked or expired, meant for another address, or during a suspension.
@@ -148,7 +200,11 @@ def accept_invitation(
         organization = lock_organization(presented.organization_id)
         invitation = Invitation.objects.select_for_update().get(pk=presented.pk)
         _require_usable(invitation)
-        if invitation.email != awaited_address:
+        awaited_address = ""
+        if find_stand_in(invitation.email, UUID(actor.principal_id)):
+            awaited_address = invitation.email
+            _require_no_member(organization, invitation.email, Q(user=accounts.find_owner(address=invitation.email)))
+        else:
             _require_addressee(invitation, actor)
         if organization.closes_at:
             raise InvitationUnusable("This organization is being closed.")
@@ -157,6 +213,7 @@ def accept_invitation(
         if organization.suspension_reason:
             raise InvitationUnusable("This organization is suspended. Try again when an operator has lifted that.")
         require_seat(organization, member_limit, pending=0)
+        _record_return(invitation, UUID(actor.principal_id), subject)
         _join(invitation, actor, awaited_address)
     return organization
 
@@ -187,6 +244,17 @@ def _require_addressee(invitation: Invitation, actor: Actor) -> None:
     owned = EmailAddress.objects.filter(user_id=actor.principal_id, verified=True, email__iexact=invitation.email)
     if not owned.exists():
         raise InvitationUnusable("This invitation was sent to another address. Sign in with that address to accept it.")
+
+
+def _record_return(invitation: Invitation, account_id: UUID, subject: str) -> None:
+    """Record that a leaver's own account accepts, which shows that the account's user reads the mailbox."""
+    left = former_addresses(invitation.organization_id).filter(account_id=account_id, reason__in=LEAVING)
+    if left.filter(address=invitation.email).exists():
+        allow_resets(account_id=account_id, address=invitation.email)
+    is_proven = bool(subject) and left.filter(subject_digest=subject).exists()
+    if not invitation.is_same_person and not is_proven:
+        # A new holder may have reset the password before the invitation, so the tasks stay with the departure.
+        left.update(reason=AddressLoss.MOVED)
 
 
 def _join(invitation: Invitation, actor: Actor, awaited_address: str) -> None:
@@ -221,9 +289,16 @@ def clean_address(email: str) -> str:
     return address
 
 
-def _require_new_address(organization: Organization, address: str) -> None:
-    if Membership.objects.for_organization(organization.pk).filter(user__email__iexact=address).exists():
+def _require_no_member(organization: Organization, address: str, has_address: Q) -> None:
+    """Refuse an address that names a member. A renamed member's account may still have it, which does not count."""
+    renamed = former_addresses(organization.pk).filter(address=address, reason=AddressLoss.RENAMED)
+    members = Membership.objects.for_organization(organization.pk).exclude(pk__in=renamed.values("membership_id"))
+    if members.filter(has_address | Q(awaited_address=address)).exists():
         raise InvalidMember("This address already belongs to a member of the organization.", field="email")
+
+
+def _require_new_address(organization: Organization, address: str) -> None:
+    _require_no_member(organization, address, Q(user__email__iexact=address))
     # Revoke an expired invitation first, because the database allows only one open invitation per address.
     existing = Invitation.objects.for_organization(organization.pk).filter(email__iexact=address)
     existing.filter(accepted_at=None, revoked_at=None, expires_at__lte=Now()).update(revoked_at=Now())

@@ -27,7 +27,7 @@ from tenants.models import (
     Webhook,
     WebhookDelivery,
 )
-from tenants.services.departures import HANDED_OVER, REVEALING
+from tenants.services.departures import HANDED_OVER, REVEALING, REVEALING_SETTINGS
 
 # Long enough for operators to investigate missing mail, and for old links to explain why they no longer work.
 KEEP_FOR = timedelta(days=30)
@@ -54,8 +54,11 @@ def delete_expired() -> int:
     return sum(delete_batch(rows) for rows in expired)
 
 
-def delete_old_events(cutoff: datetime) -> int:
-    """Delete one batch of the audit events before a time, except those that decisions still depend on."""
+def delete_old_events(cutoff: datetime, clusters: QuerySet[Any]) -> int:
+    """Delete one batch of the audit events before a time, except those that decisions still depend on.
+
+    `clusters` are those that still exist.
+    """
     events: QuerySet[Any] = AuditEvent.objects.filter(at__lt=cutoff)
     own_backups = AuditEvent.objects.filter(
         organization=None, action__in=("installation.backed_up", "installation.restored")
@@ -69,6 +72,7 @@ def delete_old_events(cutoff: datetime) -> int:
         (Credential.objects.filter(revoked_at=None), revealing),
         (Webhook.objects.all(), revealing),
         (ScimToken.objects.all(), revealing),
+        (clusters, (*REVEALING_SETTINGS, HANDED_OVER)),
         (User.objects.all(), ("account.created", "account.address_confirmed", "account.address_released")),
     ]
     for targets, actions in needed:

@@ -42,6 +42,7 @@ from tests.e2e.canaries import (
 from tests.e2e.clusters import mark_time, running_cluster, with_size
 from tests.e2e.credential_steps import ask_engine
 from tests.e2e.decision_requests import try_decision
+from tests.e2e.departure_requests import rename_and_leave
 from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.form_requests import fill_in_marked_forms
 from tests.e2e.stack import Stack
@@ -227,6 +228,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         assert ask_engine(variables, token, "PUT", secret, {"value": f"{canaries['request text']}!"}).ok
         fill_in_marked_forms(view, customer, cluster_id, canaries["request text"])
         work_on_task(view, customer, cluster_id, SampleShop(variables), canaries["request text"])
+        rename_and_leave(stack, customer, cluster_id, SampleShop(variables), canaries["request text"])
         try_decision(view, customer, cluster_id, canaries)
         report_on_marked_models(customer, cluster_id, canaries["reported model"])
         run_marked_model(customer, cluster_id, variables, canaries["Camunda 7 data"])

@@ -10,6 +10,8 @@ from django.urls import reverse
 
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent, Membership, OutgoingMail, User
+from tenants.recovery import may_recover
+from tenants.services.lost_addresses import block_resets
 from tests.factories import make_person, make_user
 from tests.operator_site.pages import change, page
 
@@ -119,3 +121,12 @@ def test_sites_link_to_each_other_for_users_with_access_to_both(site, alice, bro
     both = browser(make_person(is_staff=True))
     assert "Open the console" in page(both, "index")
     assert "/operator/" in both.get(reverse("console:clusters")).text
+
+
+def test_a_blocked_address_is_shown_and_unblocked(site, alice):
+    block_resets(account_id=alice.user.pk, address=alice.user.email)
+    url = reverse("admin:tenants_user_unblock_address", args=[alice.user.pk])
+    assert url in site.get(reverse("admin:tenants_user_change", args=[alice.user.pk])).text
+    site.post(url)
+    alice.user.refresh_from_db()
+    assert may_recover(alice.user, alice.user.email)

@@ -20,6 +20,7 @@ from playwright.sync_api import expect
 from tenants.auth import oidc_provider
 from tenants.federation import oidc_client
 from tenants.models import OutgoingMail, User
+from tenants.recovery import may_recover
 from tests.e2e.page_checks import PageChecker
 from tests.factories import make_membership, make_person
 from tests.sign_in.identity_provider import CLIENT_SECRET
@@ -111,6 +112,25 @@ def test_an_account_follows_a_rename_and_frees_its_former_address(round_trip):
     round_trip(claims | {"email": (address := new_address())})
     assert [it.email for it in EmailAddress.objects.filter(user=user)] == [address]
     assert signed_in_as(round_trip(claims_of(former)).client) == former
+
+
+def test_after_a_rename_to_another_domain_the_next_holder_needs_an_invitation(round_trip):
+    round_trip(claims := claims_of(former := new_address()))
+    round_trip(claims | {"email": new_address("other.example")})
+    user = User.objects.get(email=former)
+    assert not may_recover(user, former)
+    page = round_trip(claims_of(former), invite(former))
+    assert "Accept invitation" in page.text
+    assert User.objects.get(email=signed_in_as(page.client)) != user
+
+
+def test_an_address_that_the_user_has_replaced_is_no_rename(round_trip):
+    round_trip(claims := claims_of(former := new_address()))
+    private = new_address("home.example")
+    for model in (User, EmailAddress):
+        model.objects.filter(email=former).update(email=private)
+    round_trip(claims)
+    assert may_recover(User.objects.get(email=private), private)
 
 
 def test_a_verified_address_links_an_existing_account(round_trip, use_provider):

@@ -14,6 +14,7 @@ from django.utils import timezone
 from tenants import services
 from tenants.models import MailKind, OutgoingMail
 from tenants.tasks import deliver_mail
+from tests.conftest import WebClient, set_role
 
 
 def deliver_all() -> list[EmailMessage]:
@@ -38,3 +39,9 @@ def queue(**fields: Any) -> OutgoingMail:
 
 def make_overdue(row: OutgoingMail) -> None:
     OutgoingMail.objects.filter(pk=row.pk).update(due_at=timezone.now() - timedelta(minutes=1))
+
+
+def accounts_reset_by(address):
+    WebClient().post("/accounts/password/reset/", {"email": address})
+    set_role("flowplane_system")
+    return [it.user for it in OutgoingMail.objects.filter(kind=MailKind.RESET_PASSWORD, address=address)]

@@ -1,5 +1,6 @@
 """A membership follows its person to a new address, and the former address can go to somebody else."""
 
+import re
 from importlib import import_module
 
 import pytest
@@ -16,7 +17,7 @@ from tests.factories import make_invitation, make_membership, make_person, make_
 from tests.sign_in.saml_provider import enter, make_provider
 from tests.sign_in.visitor import signed_in_as
 from tests.tenants.directory import ADA, Directory, member
-from tests.tenants.mailbox import deliver_all, queue
+from tests.tenants.mailbox import accounts_reset_by, deliver_all, queue
 
 pytestmark = pytest.mark.django_db
 NEW = "new@corp.example"
@@ -51,12 +52,6 @@ def rename(request, ada, directory, provider):
         entry = directory.add(ADA)
         return lambda address: directory.rename(entry, address)
     return lambda address: enter(provider, address, subject="ada")
-
-
-def accounts_reset_by(address):
-    WebClient().post("/accounts/password/reset/", {"email": address})
-    set_role("flowplane_system")
-    return [it.user for it in OutgoingMail.objects.filter(kind=MailKind.RESET_PASSWORD, address=address)]
 
 
 def test_the_membership_follows(ada, rename):
@@ -176,6 +171,45 @@ def test_a_refusal_that_keeps_the_address_blocks_nothing(ada, directory):
     directory.add(NEW)
     directory.rename(directory.add(ADA, emails=[{"value": ADA}]), NEW, status=409)
     assert accounts_reset_by(ADA) == [ada.user]
+
+
+@pytest.mark.parametrize("address", [NEW, "ada@unverified.example"])
+def test_after_a_refused_rename_the_next_holder_cannot_link_to_the_member(acorn, ada, directory, provider, address):
+    make_person(acorn, email=NEW)
+    directory.rename(directory.add(ADA), address, status=409 if address == NEW else 400)
+    assert "may have changed hands" in enter(provider, ADA, subject="other").text
+    assert accounts_reset_by(ADA) == []
+    assert member().subject_digest == ""
+
+
+def test_the_next_holder_cannot_link_in_the_companys_other_organization(charlie, elsewhere, rename):
+    rename(NEW)
+    assert "may have changed hands" in enter(make_provider(charlie), ADA, subject="other").text
+
+
+@pytest.mark.parametrize("is_undone", [True, False])
+@pytest.mark.parametrize(("address", "is_active"), [("ada@unverified.example", True), (NEW, False)])
+def test_an_accepted_rename_that_no_membership_follows_blocks_resets(ada, directory, address, is_active, is_undone):
+    entry = directory.add("ada", emails=[{"value": ADA}])
+    directory.patch(entry, ("replace", "emails", [{"value": address}]), ("replace", "active", is_active))
+    if is_undone:
+        directory.patch(entry, ("replace", "emails", [{"value": ADA}]))
+    assert bool(accounts_reset_by(ADA)) is is_undone
+
+
+def test_a_sign_in_from_an_unverified_domain_blocks_resets(ada, provider):
+    enter(provider, ADA, subject="ada")
+    enter(provider, "ada@unverified.example", subject="ada")
+    assert accounts_reset_by(ADA) == []
+
+
+def test_a_link_that_is_already_in_the_mailbox_stops_working(elsewhere, rename):
+    accounts_reset_by(ADA)
+    (link,) = re.findall(r"/accounts/password/reset/key/\S+", " ".join(it.body for it in deliver_all()))
+    assert "password1" in WebClient().get(link, follow=True).text
+    set_role("flowplane_system")
+    rename(NEW)
+    assert "password1" not in WebClient().get(link, follow=True).text
 
 
 def erase(organization):

@@ -10,10 +10,11 @@ from django import forms
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
+from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods
 
 from console.views.common import call_service, no_store, organization_page, status_of
-from provisioning.workflows.departures import MAX_COUNTED, list_leftovers, settle_departure
+from provisioning.workflows.departures import MAX_COUNTED, Leftover, list_leftovers, settle_departure
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.paging import Page, slice_newest_first
@@ -25,6 +26,11 @@ _KINDS = {
     "webhook": "Webhook",
     "scim_token": "SCIM token",
     "tasks": "Tasks in a cluster",
+    "cluster_export": "Export of a cluster",
+    "cluster_webhook": "Webhook of a cluster",
+    "cluster_source": "Kafka source of a cluster",
+    "cluster_sender_key": "Sender key of a cluster",
+    "cluster_settings": "Exports and webhooks of a cluster",
 }
 
 
@@ -32,9 +38,9 @@ class SettlementForm(forms.Form):
     """What becomes of a former member's leftovers."""
 
     keeps_credentials = forms.BooleanField(
-        label="Hand over the credentials too",
+        label="Hand over the credentials, exports and webhooks too",
         required=False,
-        help_text="Their secrets stay valid, so rotate them. Otherwise, credentials are revoked and webhooks deleted.",
+        help_text="Their secrets stay valid, so rotate them. Otherwise, they are revoked or deleted.",
     )
 
     def __init__(self, data: Any, members: list[tuple[UUID, str]]) -> None:
@@ -70,9 +76,16 @@ def departure_page(request: HttpRequest, actor: Actor, departure_id: UUID) -> Ht
         return redirect("console:departures")
     context = {
         "departure": departure,
-        "leftovers": [(_KINDS[it.kind], it) for it in left or list_leftovers(actor, departure)],
+        "leftovers": [(_KINDS[it.kind], it, _page_of(it)) for it in left or list_leftovers(actor, departure)],
         "is_unfinished": bool(left),
         "max_counted": MAX_COUNTED,
         "form": form,
     }
     return render(request, "console/departures/departure.html", context, status=status_of(form))
+
+
+def _page_of(item: Leftover) -> str:
+    """Return the page of a cluster's setting. Its name and URL are workflow state, which only that page may show."""
+    if not item.setting_id:
+        return ""
+    return reverse(f"console:view_{item.kind.removeprefix('cluster_')}_edit", args=[item.id, item.setting_id])

@@ -23,7 +23,7 @@ from tenants.auth import request_id_of, sign_up, source_address_of
 from tenants.errors import InvalidToken, NameTaken
 from tenants.roles import Role
 from tenants.services.federation import scim_tokens
-from tenants.services.federation.scim_users import Directory, record_refusal
+from tenants.services.federation.scim_users import Directory, block_former_addresses
 
 
 @csrf_exempt
@@ -47,7 +47,7 @@ def scim(request: HttpRequest, plans: PlanLookup, resource: str = "") -> HttpRes
                 answer = serve(directory, request, resource, body)
                 transaction.set_rollback(answer.status >= HTTPStatus.BAD_REQUEST)
         except ControlPlaneError:
-            record_refusal(directory=directory)
+            block_former_addresses(directory=directory)
             raise
     except InvalidToken as error:
         return _error(error.http_status, error.message, {"WWW-Authenticate": 'Bearer realm="SCIM"'})

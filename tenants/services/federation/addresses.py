@@ -30,7 +30,6 @@ from tenants.services.address_reuse import (
 )
 from tenants.services.federation.domains import domain_of, verified_domains
 from tenants.services.former_addresses import (
-    LEAVING,
     addresses_of,
     former_addresses,
     record_arrival,
@@ -51,14 +50,14 @@ def follow_rename(actor: Actor, member: Membership, *, former: str, address: str
 
     The former address opens nothing afterwards, even if the rename has to wait, unless the caller rolls back.
     """
-    record_recovery(member, address)
+    returning_id = record_recovery(member, address)
     former = _find_former(member, former, address)
     is_news = bool(former) and record_loss(member, former, AddressLoss.RENAMED)
     before = member.user.email
     obstacle = ""
     try:
         with transaction.atomic():
-            outcome = _apply(actor, member, former, address)
+            outcome = _apply(actor, member, former, address, returning_id)
     except Conflict as error:
         outcome, obstacle = "pending", error.message
     member.refresh_from_db()
@@ -81,7 +80,7 @@ def _find_former(member: Membership, named: str, address: str) -> str:
     return next((it for it in candidates if it in held - {address} and domain_of(it) in domains), "")
 
 
-def _apply(actor: Actor, member: Membership, former: str, address: str) -> str:
+def _apply(actor: Actor, member: Membership, former: str, address: str, returning_id: UUID | None) -> str:
     """Change the account or move the membership. Return which mail the member needs, if any."""
     organization_id = member.organization_id
     user = User.objects.select_for_update(no_key=True).get(pk=member.user_id)
@@ -105,7 +104,7 @@ def _apply(actor: Actor, member: Membership, former: str, address: str) -> str:
         return "pending"
     if (allowed := settings.SIGN_IN.sign_up_domains) and domain_of(address) not in allowed:
         raise Conflict(f"This installation accepts only addresses at {', '.join(allowed)}.")
-    is_free = free_address(actor, organization_id, address, after=LEAVING)
+    is_free = free_address(actor, organization_id, address, returning_id=returning_id)
     if not is_free and user.email == stand_in_address(address, user.pk):
         return ""
     is_only_for_this = not is_shared and set(held) <= {former, stand_in_address(member.awaited_address, user.pk)}

@@ -10,6 +10,7 @@ from contextlib import suppress
 from django.db import transaction
 from django.db.models import Q
 
+from common.errors import ControlPlaneError
 from tenants import audit, tokens
 from tenants.actor import SYSTEM, Actor
 from tenants.errors import InvalidName, SignInRefused
@@ -17,31 +18,32 @@ from tenants.federation.claims import Claims, address_in, claims_refusal, name_i
 from tenants.limits import summarize
 from tenants.models import GroupMember, IdentityProvider, MailKind, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_name
+from tenants.recovery import is_lost
 from tenants.roles import Role
 from tenants.scoping import scope
 from tenants.services import accounts, invitations
 from tenants.services.address_reuse import (
     create_stand_in,
+    find_stand_in,
     free_address,
 )
 from tenants.services.federation.addresses import follow_rename, is_rename_pending
 from tenants.services.federation.domains import is_verified_address
 from tenants.services.federation.identity_providers import find_provider
-from tenants.services.former_addresses import LEAVING, addresses_of, former_addresses, record_arrival
+from tenants.services.former_addresses import addresses_of, record_arrival
 from tenants.services.former_members import is_barred
 from tenants.services.grants import end_lapsed_grants
 from tenants.services.group_roles import apply_group_roles
 from tenants.services.groups import MAX_GROUPS_OF_MEMBER, mark_modified
 from tenants.services.invitations import MemberLimit
 from tenants.services.limits import starting_limits
-from tenants.services.lost_addresses import allow_resets
+from tenants.services.lost_addresses import allow_resets, block_resets
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import lock_organization
 
 ActorFor = Callable[[User], Actor]
 
 
-@transaction.atomic
 def admit(
     *, provider: IdentityProvider, claims: Claims, sign_up_refusal: str, actor_for: ActorFor, member_limit: MemberLimit
 ) -> Membership:
@@ -50,6 +52,28 @@ def admit(
     Raises:
         Conflict, EntitlementExceeded, NotPermitted: with a message for the visitor.
     """
+    try:
+        return _admit(provider, claims, sign_up_refusal, actor_for, member_limit)
+    except ControlPlaneError:
+        _record_refusal(provider, claims)
+        raise
+
+
+@transaction.atomic
+def _record_refusal(provider: IdentityProvider, claims: Claims) -> None:
+    """Block the former address of a member who was refused under a new one, because the mailbox may be reused."""
+    scope(organization_id=provider.organization_id)
+    members = Membership.objects.for_organization(provider.organization_id)
+    for member in members.filter(subject_digest=_subject_digest(provider, claims)):
+        former = member.provider_address or member.user.email.lower()
+        if address_in(claims) not in ("", former) and is_verified_address(provider.organization_id, former):
+            block_resets(account_id=member.user_id, address=former)
+
+
+@transaction.atomic
+def _admit(
+    provider: IdentityProvider, claims: Claims, sign_up_refusal: str, actor_for: ActorFor, member_limit: MemberLimit
+) -> Membership:
     scope(organization_id=provider.organization_id)
     lock_organization(provider.organization_id)
     subject, current = _subject_digest(provider, claims), find_provider(provider.organization_id)
@@ -61,6 +85,8 @@ def admit(
     listed = ScimUser.objects.for_organization(current.organization_id).filter(address=address, is_active=True)
     is_addressed = Q(user__in=listed.values("user")) | Q(awaited_address=address)
     known = member or members.filter(is_addressed).exclude(role=Role.OWNER).first()
+    if known and not member:
+        _require_holder(known.user, address)
     if known and _is_renamed(known, address):
         follow_rename(actor_for(known.user), known, former=known.provider_address, address=address)
     user = known.user if known else _account_of(current, address, subject, sign_up_refusal, actor_for)
@@ -69,7 +95,9 @@ def admit(
     actor = actor_for(user)
     scope(user_id=user.pk)
     if member is None:
-        if not members.filter(user=user).first():
+        if members.filter(user=user).first():
+            _require_holder(user, address)
+        else:
             _join(actor, current, user, address, subject, member_limit)
         member = members.get(user=user)
         _link(actor, member, subject, name_in(claims))
@@ -82,6 +110,15 @@ def admit(
     end_lapsed_grants(member.organization_id)
     audit.record(actor, action="member.signed_in", target=member, changes={"provider": (None, current.name)})
     return member
+
+
+def _require_holder(user: User, address: str) -> None:
+    """Refuse a first sign-in, which shows only an address, if the member may no longer have that address."""
+    if is_lost(user, address):
+        raise SignInRefused(
+            f"{address} may have changed hands, so it does not open the membership that has it. "
+            "Ask an admin to complete that member’s rename, or to remove the member and to invite you."
+        )
 
 
 def _subject_digest(provider: IdentityProvider, claims: Claims) -> str:
@@ -116,9 +153,10 @@ def _is_renamed(member: Membership, address: str) -> bool:
 def _account_of(
     provider: IdentityProvider, address: str, subject: str, sign_up_refusal: str, actor_for: ActorFor
 ) -> User:
-    earlier = former_addresses(provider.organization_id).filter(address=address, reason__in=LEAVING).last()
-    is_new_person = earlier is not None and earlier.subject_digest not in ("", subject)
-    is_free = free_address(SYSTEM, provider.organization_id, address, after=LEAVING if is_new_person else ())
+    returning_id = invitations.find_returning_account(provider.organization_id, address, subject=subject)
+    if stand_in := find_stand_in(address, returning_id):
+        return stand_in
+    is_free = free_address(SYSTEM, provider.organization_id, address, returning_id=returning_id)
     user = accounts.find_owner(address=address) if is_free else None
     if user is None:
         if sign_up_refusal:
@@ -147,7 +185,7 @@ def _join(
     end_lapsed_grants(organization.pk)
     if invitation := pending.filter(email__iexact=address).first():
         token = tokens.token_of(invitation)
-        invitations.accept_invitation(actor=actor, token=token, member_limit=member_limit, awaited_address=awaited)
+        invitations.accept_invitation(actor=actor, token=token, member_limit=member_limit, subject=subject)
         return
     if not provider.default_role or is_barred(organization.pk, address, subject):
         raise SignInRefused(f"{address} is not a member of this organization. Ask an admin for an invitation.")

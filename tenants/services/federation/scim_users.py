@@ -21,23 +21,24 @@ from tenants.errors import InvalidMember, NameTaken
 from tenants.limits import Limits, StoredLimits, summarize
 from tenants.models import AddressLoss, AuditEvent, Invitation, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_line
-from tenants.recovery import confirmed_addresses
+from tenants.recovery import LEAVING, confirmed_addresses
 from tenants.roles import Permission, Role, permissions_of
 from tenants.services.accounts import find_owner
 from tenants.services.address_reuse import (
     create_stand_in,
+    find_stand_in,
     free_address,
-    stand_in_address,
 )
 from tenants.services.federation.addresses import follow_rename, is_rename_pending
 from tenants.services.federation.domains import domain_of, is_verified_address, verified_domains
-from tenants.services.former_addresses import LEAVING, addresses_of, former_addresses, record_arrival
+from tenants.services.former_addresses import addresses_of, former_addresses, record_arrival
 from tenants.services.former_members import bar_address, find_former_member
 from tenants.services.grants import end_lapsed_grants
 from tenants.services.groups import add_to_group, mark_modified
 from tenants.services.invitations import (
     MemberLimit,
     clean_address,
+    find_returning_account,
     pending_invitations,
     require_seat,
     revoke_invitation,
@@ -83,9 +84,16 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     row.is_active = attributes.get("active", is_new or was_active)
     (actor if row.is_active else actor.for_revoking()).require(Permission.MEMBERS_WRITE)
     address = _address_in(row, attributes)
-    if row.user_id and address not in ("", old_address):
+    # An address outside the verified domains is never stored, but it replaces the former one all the same.
+    is_renamed = address != old_address and any("@" in it for it in _names_in(attributes))
+    if row.user_id and is_renamed:
         directory.renamed_from[row.user_id] = old_address
+    if row.user_id and is_changed and address not in ("", _address_in(row, row.attributes)):
+        allow_resets(account_id=row.user_id, address=address)
     _store(row, attributes, address)
+    member = _members(actor).filter(user=row.user_id).first()
+    if not (member and address and row.is_active):
+        block_former_addresses(directory=directory)
     if is_changed:
         pairs = {"email": (old_address or None, row.address or None), "active": (was_active, row.is_active)}
         changes = {name: pair for name, pair in pairs.items() if pair[0] != pair[1]}
@@ -93,7 +101,6 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     if not row.is_active:
         _leave(actor, row, old_address)
         return row
-    member = _members(actor).filter(user=row.user_id).first()
     if member and (row.address != old_address or is_rename_pending(member)):
         obstacle = follow_rename(actor, member, former=old_address, address=row.address)
         if row.address != old_address:
@@ -111,8 +118,8 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     return row
 
 
-def record_refusal(*, directory: Directory) -> None:
-    """Block the former address of a rename that was rolled back, because the company may reuse the mailbox anyway."""
+def block_former_addresses(*, directory: Directory) -> None:
+    """Block the former address of a rename that no membership follows, because the mailbox may be reused anyway."""
     for account_id, address in directory.renamed_from.items():
         if is_verified_address(directory.actor.organization, address):
             block_resets(account_id=account_id, address=address)
@@ -159,12 +166,16 @@ def _store(row: ScimUser, attributes: dict[str, Any], address: str) -> None:
     row.save()
 
 
+def _names_in(attributes: dict[str, Any]) -> list[str]:
+    """Return the values that may be the user's address, the likeliest first."""
+    emails = sorted(attributes.get("emails", ()), key=lambda it: (not it.get("primary"), it.get("type") != "work"))
+    return [*(it.get("value", "") for it in emails), attributes.get("userName", "")]
+
+
 def _address_in(row: ScimUser, attributes: dict[str, Any]) -> str:
     """Return the first address in a verified domain, or ""."""
-    emails = sorted(attributes.get("emails", ()), key=lambda it: (not it.get("primary"), it.get("type") != "work"))
-    candidates = [*(it.get("value", "") for it in emails), attributes.get("userName", "")]
     domains = verified_domains(row.organization_id)
-    for candidate in candidates:
+    for candidate in _names_in(attributes):
         with suppress(InvalidMember):
             if domain_of(address := clean_address(candidate)) in domains and len(address) <= 254:
                 return address
@@ -261,11 +272,12 @@ def _first_access(directory: Directory, user: User, address: str) -> dict[str, A
 def _account_for(directory: Directory, row: ScimUser) -> User:
     """Return the account that has confirmed the address, or a new one without a password."""
     address = row.address
-    if row.user_id and (own := User.objects.filter(email=stand_in_address(address, row.user_id)).first()):
+    returning_id = _find_returning_account(row)
+    if own := find_stand_in(address, returning_id):
         return own
     if waiting := _members(directory.actor).filter(awaited_address=address).first():
         return waiting.user
-    is_free = _free_address_for(directory.actor, row)
+    is_free = _free_address_for(directory.actor, row, returning_id)
     if is_free and (user := find_owner(address=address)):
         is_known = user.pk == row.user_id or _members(directory.actor).filter(user=user).exists()
         if not is_known and user.email.lower() != address:
@@ -274,6 +286,8 @@ def _account_for(directory: Directory, row: ScimUser) -> User:
             )
         if user.closes_at:
             raise Conflict(f"The account of {address} is being closed. Try again afterwards.")
+        if user.pk == returning_id and row.user_id is None:
+            allow_resets(account_id=user.pk, address=address)
         return user
     if refusal := directory.sign_up_refusal(address):
         raise NotPermitted(f"{address} has no account. {refusal}")
@@ -288,7 +302,20 @@ def _account_for(directory: Directory, row: ScimUser) -> User:
     return user
 
 
-def _free_address_for(actor: Actor, row: ScimUser) -> bool:
+def _find_returning_account(row: ScimUser) -> UUID | None:
+    """Return the account that this person had before, if more than the address shows that."""
+    if row.user_id:
+        return row.user_id
+    if external_id := row.attributes.get("externalId"):
+        entries = ScimUser.objects.for_organization(row.organization_id).filter(attributes__externalId=external_id)
+        if entry := entries.exclude(user=None).first():
+            return entry.user_id
+        if forgotten := former_addresses(row.organization_id).filter(external_id=external_id).last():
+            return forgotten.account_id
+    return find_returning_account(row.organization_id, row.address)
+
+
+def _free_address_for(actor: Actor, row: ScimUser, returning_id: UUID | None) -> bool:
     """Call `free_address`, unless the address's last holder is this same person."""
     holder = find_owner(address=row.address)
     if holder is None or holder.pk == row.user_id:
@@ -298,9 +325,7 @@ def _free_address_for(actor: Actor, row: ScimUser) -> bool:
             _forget(other)
         elif is_rename_pending(member := _members(actor).get(user=holder)):
             follow_rename(actor, member, former=row.address, address=other.address)
-    known = former_addresses(actor.organization).filter(account_id=holder.pk).exclude(external_id="")
-    is_same_person = known.filter(external_id=row.attributes.get("externalId", "")).exists()
-    return free_address(actor, actor.organization, row.address, after=() if is_same_person else [AddressLoss.DELETED])
+    return free_address(actor, actor.organization, row.address, returning_id=returning_id)
 
 
 def _record_return(row: ScimUser, member: Membership) -> None:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from allauth.mfa.models import Authenticator
 from django.db import transaction
+from django.db.models import Q
 
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
-from tenants.models import MailKind, User
+from tenants.models import AddressLoss, FormerAddress, MailKind, User
+from tenants.recovery import IS_LOST, LEAVING, may_recover
 from tenants.services.accounts import end_all_sessions, remove_identities
+from tenants.services.lost_addresses import allow_resets
 from tenants.services.mails import queue_mail
 from tenants.services.operator.operator_tokens import delete_tokens
 
@@ -47,3 +50,19 @@ def unlink_identities(*, actor: Actor, user: User) -> None:
     end_all_sessions(user=user)
     audit.record(actor, action="operator.user.identity_unlinked", target=user, changes={"identities": (count, 0)})
     queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="identity_unlinked")
+
+
+@transaction.atomic
+def unblock_address(*, actor: Actor, user: User) -> None:
+    """Let the primary address open the account again, because it has not changed hands after all.
+
+    Raises:
+        Conflict: it is not blocked.
+    """
+    address = user.email.lower()
+    if may_recover(user, address):
+        raise Conflict("This account’s address is not blocked.")
+    allow_resets(account_id=user.pk, address=address)
+    rows = FormerAddress.objects.filter(IS_LOST | Q(reason__in=LEAVING), account_id=user.pk, address=address)
+    rows.update(reason=AddressLoss.MOVED)
+    audit.record(actor, action="operator.user.address_unblocked", target=user, changes={"email": (None, address)})

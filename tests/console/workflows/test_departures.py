@@ -135,3 +135,55 @@ def test_a_cluster_that_is_down_keeps_no_credential_alive(alice, api, leaver):
     assert [it["kind"] for it in response.json()["leftovers"]] == ["tasks"]
     assert Credential.objects.get(name="Deployments").revoked_at
     assert Departure.objects.exists()
+
+
+@pytest.mark.parametrize("is_native", [True, False])
+def test_candidate_users_follow_a_rename(alice, api, directory, old, tasks, tasks_of, view_engine, is_native):
+    key = view_engine.add_task(users=["bo", old.upper()], is_native=is_native)
+    directory.rename(directory.add(old), new := f"new-{old}")
+    assert tasks_of(new, "groups") == {key}
+    directory.add(old)
+    assert tasks_of(old, "groups") == set()
+    assert tasks_of(new, "groups") == {key}
+    assert api(alice).get(f"{tasks}/{key}").json()["candidate_users"] == ["bo", new]
+
+
+def test_only_a_manager_replaces_candidates(alice, api, directory, old, tasks, view_engine):
+    directory.add(old)
+    change_role(actor=alice.actor, membership_id=member(old).pk, role="task_worker")
+    key = view_engine.add_task(users=[old, "bo"])
+    body = {"replace_candidate": {"user": "bo"}}
+    assert api(person(old)).patch(f"{tasks}/{key}", body, format="json").status_code == 403
+    assert api(alice).patch(f"{tasks}/{key}", body, format="json").status_code == 200
+
+
+def test_the_successor_becomes_a_candidate(alice, api, browser, old, leaver, tasks, view_engine):
+    key = view_engine.add_task(users=[old])
+    browser(alice).post(leaver[0], {"successor_id": alice.membership.pk})
+    assert api(alice).get(f"{tasks}/{key}").json()["candidate_users"] == [alice.user.email]
+
+
+@pytest.mark.parametrize("is_kept", [True, False])
+@pytest.mark.parametrize("kind", ["export", "webhook", "source", "sender_key"])
+def test_a_clusters_settings_are_listed_and_settled(
+    alice, api, browser, directory, old, tasks, view_engine, kind, is_kept
+):
+    entry, successor = directory.add(old), directory.add(f"next-{old}")
+    path, settings = f"/departures/{member(old).pk}", tasks.replace("tasks", f"{kind.replace('_', '-')}s")
+    bodies = {
+        "export": {"kind": "events", "destination": {"url": view_engine.webhook_url}},
+        "webhook": {"url": view_engine.webhook_url},
+        "source": {"kind": "messages", "kafka": view_engine.kafka, "topics": ["orders"]},
+        "sender_key": {"name": unique("key")},
+    }
+    change_role(actor=alice.actor, membership_id=member(old).pk, role="admin")
+    key = api(person(old)).post(settings, bodies[kind], format="json").json()["id"]
+    directory.send("DELETE", entry)
+    assert key in text_of(browser(alice), path)
+
+    body = {"successor_id": member(f"next-{old}").pk, "keeps_credentials": is_kept}
+    api(alice).post(f"/api/v1{path}/settlement", body, format="json")
+
+    directory.send("DELETE", successor)
+    assert Departure.objects.get().setting_ids == [key] * is_kept
+    assert api(alice).delete(f"{settings}/{key}").status_code == (204 if is_kept else 404)

@@ -76,11 +76,13 @@ def history(alice, region):
         revoked,
         upgrades[0],
         event("cluster.created"),
+        event("cluster.export_created", tester.pk),
         event("credential.created", revoked.pk),
     ]
     needed = [
         *(cluster, latest, source, stored, last, live, upgrades[1]),
         event("credential.created", live.pk),
+        event("cluster.export_created", cluster.pk),
         event("account.created", alice.user.pk),
         event("member.removed", changes={"email": ["ada@example.com", None]}),
         event("installation.backed_up"),
@@ -112,7 +114,7 @@ def test_a_stale_database_keeps_its_history(history, periods):
 
 def test_the_database_keeps_recent_audit_events():
     AuditEvent.objects.create(at=timezone.now() - timedelta(days=89))
-    assert delete_old_events(timezone.now()) == 0
+    assert delete_old_events(timezone.now(), Cluster.objects.all()) == 0
 
 
 def test_the_manual_has_a_retention_or_a_reason_for_every_table():

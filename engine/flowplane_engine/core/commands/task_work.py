@@ -15,7 +15,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.tasks.task_access import TaskCaller, TaskPeople, name_digest
 from flowplane_engine.core.tasks.user_tasks import change_user_task, decode_headers
-from flowplane_engine.languages.bpmn.assignments import read_attribute
+from flowplane_engine.languages.bpmn.assignments import read_attribute, write_attributes
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -46,6 +46,8 @@ class TaskWork(msgspec.Struct, frozen=True):
     expected_assignee: str | None = None
     # The variables are a submission of the task's form, which the gateway merges before the command.
     is_from_form: bool = False
+    # A candidate user, and their successor or "". The partition edits the list, so that no other change is lost.
+    replaced_candidate: tuple[str, str] | None = None
 
 
 def find_task_for(state: State, key: int, work: TaskWork) -> Job:
@@ -85,8 +87,21 @@ def work_on_task(tokens: Tokens, jobs: Jobs, key: int, work: TaskWork, max_forma
     if is_claim:
         changes = {"assignee": work.caller.address}
     else:
-        changes = work.changes
+        changes = work.changes | _replace_candidate(task, work)
+    if not changes:
+        return None
     return change_user_task(tokens, task, changes, max_format, only_if_unassigned=is_claim, action="")
+
+
+def _replace_candidate(task: Job, work: TaskWork) -> dict[str, str]:
+    if work.replaced_candidate is None:
+        return {}
+    former, successor = work.replaced_candidate
+    users = read_attribute(decode_headers(task.headers), "candidateUsers")
+    replaced = [successor if name_digest("user", it) == name_digest("user", former) else it for it in users]
+    if replaced == list(users):
+        return {}
+    return write_attributes({"candidateUsers": list(dict.fromkeys(filter(None, replaced)))})
 
 
 def _not_found() -> CommandRejected:

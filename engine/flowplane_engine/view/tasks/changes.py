@@ -39,11 +39,19 @@ class TaskAssignment(TaskRelease, kw_only=True):
     assignee: Annotated[str, msgspec.Meta(max_length=254), about("A member's verified e-mail address.")]
 
 
+class CandidateReplacement(Input, kw_only=True):
+    """Replaces one of a task's candidate users, if the task has that one."""
+
+    user: Annotated[str, msgspec.Meta(max_length=254)]
+    successor: Annotated[str, msgspec.Meta(max_length=254), about("Empty only removes the user.", blank=True)] = ""
+
+
 class TaskUpdate(Input, kw_only=True):
     """What is left out stays as it is."""
 
     due_at: Annotated[datetime, about("Null removes it.", nullable=True)] | UnsetType | None = UNSET
     priority: Annotated[int, msgspec.Meta(ge=0, le=MAX_PRIORITY)] | UnsetType = UNSET
+    replace_candidate: Annotated[CandidateReplacement, about("Needs `tasks:manage`.", since="1.9.0")] | None = None
 
 
 class TaskCompletion(Input, kw_only=True):
@@ -94,7 +102,7 @@ async def assign_task(request: ViewRequest, body: TaskAssignment) -> ChangedTask
 
 @route("PATCH", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
-    """Change a task's due date or priority."""
+    """Change a task's due date, priority or candidate users."""
     if body.priority is UNSET:
         changes = {}
     else:
@@ -104,6 +112,12 @@ async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
         if body.due_at and to_ms(body.due_at) < 0:
             raise Refused("The due date is before 1970. Enter all four digits of its year.")
         changes["dueDate"] = body.due_at.isoformat() if body.due_at else ""
+    if replacement := body.replace_candidate:
+        request.require(Scope.MANAGE_TASKS)
+        names = replacement.user, replacement.successor.strip()
+        return await _send(
+            request, TaskWork(read_caller(request), TaskAction.CHANGE, changes, replaced_candidate=names)
+        )
     if not changes:
         raise Refused("Give due_at, priority or both.")
     return await _change(request, changes)

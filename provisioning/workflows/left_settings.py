@@ -1,0 +1,38 @@
+"""Finds and settles the exports, webhooks, Kafka sources and sender keys that a former member has left in a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+
+from common.errors import NotFound
+from provisioning.domain.releases import is_at_least
+from provisioning.selectors import ClusterDetail
+from provisioning.workflows.changes import change
+from provisioning.workflows.contract import ROUTES
+from provisioning.workflows.reads import query
+from tenants import audit
+from tenants.actor import Actor
+from tenants.models import Membership
+from tenants.roles import Permission
+
+_ID_PREFIXES = {"export": "ex_", "webhook": "wh_", "source": "so_", "sender_key": "sk_"}
+
+
+def find_settings(actor: Actor, cluster: ClusterDetail, ids: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield the kind and id of each of these that the cluster has. A clone may have those of its original."""
+    for kind, prefix in _ID_PREFIXES.items():
+        route = ROUTES[f"list_{kind}s"]
+        if any(it.startswith(prefix) for it in ids) and is_at_least(cluster.situation.release, route.since):
+            yield from ((kind, it["id"]) for it in query(actor, cluster, route.path)["items"] if it["id"] in ids)
+
+
+def settle_setting(actor: Actor, cluster: ClusterDetail, kind: str, setting_id: str, heir: Membership | None) -> None:
+    """Hand a setting over, or without an heir delete it."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    if heir:
+        changes = {"email": (None, heir.user.email), "account": (None, heir.user_id), kind: (None, setting_id)}
+        audit.record(actor, action="departure.item_handed_over", target=cluster.row, changes=changes)
+    else:
+        with suppress(NotFound):
+            change(actor, cluster, f"delete_{kind}", setting_id)
