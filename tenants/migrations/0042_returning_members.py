@@ -5,7 +5,7 @@ from django.db import migrations, models
 
 
 class Migration(migrations.Migration):
-    dependencies = [("tenants", "0040_lost_addresses")]
+    dependencies = [("tenants", "0041_service_rules")]
 
     operations = [
         migrations.AddField(
