@@ -11,6 +11,8 @@ class KeyHolder(StrEnum):
 
     NODE = "node"
     BACKUP = "backup"
+    # Its manifest is missing or damaged, so it may need any key.
+    UNREAD_BACKUP = "unread backup"
     ERASURES = "erasures"
     POINTS = "points"
 

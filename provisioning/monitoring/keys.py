@@ -162,6 +162,8 @@ def _describe_holder(row: Cluster, holder: KeyHolder, numbers: list[int]) -> str
     listed = f"{holder}{'s' if len(numbers) > 1 else ''} {', '.join(map(str, numbers))}"
     if holder == KeyHolder.BACKUP:
         return f"{listed}. Keep the key until newer backups have replaced these."
+    if holder == KeyHolder.UNREAD_BACKUP:
+        return f"{listed}. Without a manifest in the store, any key may be needed. Put it back, or delete the backup."
     if holder == KeyHolder.POINTS:
         expires_at = EPOCH + max(numbers) * MILLISECOND + timedelta(days=row.archive_days)
         return f"restore points. Keep the key until {format_minute(expires_at)}."

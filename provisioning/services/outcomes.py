@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from provisioning import planner
 from provisioning import selectors as read
 from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import (
+    OperationKind,
     StepKind,
 )
 from provisioning.domain.spec import ObservedCluster, RestoreFault
@@ -87,6 +88,22 @@ class ReconcileResult:
         """Return whether a rolling restart has gone on to another node, which then gets the full time."""
         is_stop = self.executed and isinstance(self.action, planner.StopEngine)
         return is_stop and inputs.desired.size.replication_factor > 1 and inputs.assess(self.observed).can_spare_node
+
+    def passes_restore_test(self, inputs: read.ReconcileInput) -> bool:
+        """Return whether recording this result would end a restore test with a success."""
+        is_test = inputs.row.drill_of_id is not None and inputs.situation.operation == OperationKind.CREATE
+        return is_test and self.is_complete
+
+    def as_failed_restore(self, message: str, fault: RestoreFault | None = None) -> ReconcileResult:
+        """Return this result with a failure of its restore. One that was complete is not tried again."""
+        return replace(
+            self,
+            observed=self.observed and replace(self.observed, restore_fault=fault),
+            error_code=RestoreFailed.code,
+            error_message=message,
+            is_permanent=self.is_permanent or self.is_complete,
+            is_settled=False,
+        )
 
     @property
     def restore_fault(self) -> RestoreFault | None:

@@ -22,7 +22,7 @@ from provisioning.services import backups, drills
 from provisioning.services.observed_state import write_observed
 from provisioning.services.operation_progress import reopen_late, write_progress
 from provisioning.services.outcomes import ReconcileResult
-from provisioning.services.stores import backup_damage, locked_backups
+from provisioning.services.stores import backup_damage, locked_backups, restored_history
 from tenants import services as tenancy
 
 
@@ -33,6 +33,7 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
         Fenced: another reconciliation has taken the lease, and nothing was written.
     """
     result = locked_backups.check_keys(inputs, result)
+    result = restored_history.check_history(inputs, result)
     _mark_damaged_backups(inputs, result)
     has_caught_up = _has_caught_up(inputs, result)
     if inputs.open_operation_id is None and not (result.finishes_deletion or result.side_results or has_caught_up):

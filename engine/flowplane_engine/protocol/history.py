@@ -59,9 +59,15 @@ class PartitionPlan(msgspec.Struct):
 
 
 class ReplayPlan(msgspec.Struct):
-    """What brings a backup's checkpoint up to the restored time. `is_move`: all else continues too."""
+    """What brings a backup's checkpoint up to the restored time.
+
+    Attributes:
+        is_move: all else continues too.
+        expects_history: the backup is of a release that backs up its history, so a gap in the replay is a loss.
+    """
 
     partitions: dict[int, PartitionPlan]
     until: int | None
     is_move: bool = False
     lacks_checkpoint: bool = False
+    expects_history: bool = False

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.tables.snapshot_rows import read_tables
 from flowplane_engine.protocol.entries import EXPORTED
 from flowplane_engine.protocol.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.protocol.losses import LossCause, LossKind
@@ -76,15 +77,14 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         if not (restored / REPLAY_PLAN).exists() or read_origin(database) == settings.origin:
             return
         plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
+        cause = LossCause.DISK_SHORTAGE if plan.lacks_checkpoint and not was_damaged else LossCause.DAMAGE
+        losses = LossCounter(database, cause, progress.now)
         # An interrupted attempt may have counted the loss already.
         if was_damaged or (plan.lacks_checkpoint and not list_losses(database, progress.now)):
             # The history now begins at the backup's snapshots.
             lost_records = sum(steps.snapshot_position for steps in plan.partitions.values())
-            if was_damaged:
-                cause = LossCause.DAMAGE
-            else:
-                cause = LossCause.DISK_SHORTAGE
-            LossCounter(database, cause, progress.now).add_records(0, lost_records)
+            losses.add_records(0, lost_records)
+        counts_gaps = plan.expects_history and not (was_damaged or plan.lacks_checkpoint)
         # The log of a partition that was not added yet begins again.
         database.execute("DELETE FROM partitions WHERE id > ?", (max(plan.partitions, default=0),))
         try:
@@ -92,17 +92,19 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
                 yield from _replay_exported(database, restored, plan, settings, progress)
             for partition, steps in plan.partitions.items():
                 projection = Projection(database, partition, min(plan.partitions))
-                yield from _replay(projection, restored, steps, steps.end)
+                yield from _replay(projection, restored, steps, steps.end, losses if counts_gaps else None)
                 # The checksum is that of a record which the new log does not have.
                 projection.store_batches([], steps.continues_at)
         except _MISFITS as error:
             # The view then begins at the restored state, and stores the gap.
             logger.error("history_not_restored reason=%s", describe_failure(error))
             (ended,) = database.execute("SELECT count(*) FROM instances WHERE state != 'active'").fetchone()
-            LossCounter(database, LossCause.DAMAGE, progress.now).add(LossKind.INSTANCES, ended)
+            damage = LossCounter(database, LossCause.DAMAGE, progress.now)
+            # Running instances lose their past too.
+            damage.add(LossKind.INSTANCES if ended else LossKind.LOG_ENDS, ended or 1)
             tables.clear_tables(database)
         follower = Follower(database, progress)
-        yield from restore_events(restored, plan.until, lambda: EventStore(follower, settings), database)
+        yield from restore_events(restored, plan.until, lambda: EventStore(follower, settings), database, losses)
         if plan.is_move:
             _drop_outdated_tables(database, settings.origin)
         else:
@@ -149,12 +151,17 @@ def _delete_if_damaged(file: Path) -> bool:
     return not is_whole
 
 
-def _replay(projection: Projection, folder: Path, plan: PartitionPlan, end: int) -> Iterator[None]:
+def _replay(
+    projection: Projection, folder: Path, plan: PartitionPlan, end: int, losses: LossCounter | None = None
+) -> Iterator[None]:
     if projection.position > plan.continues_at:
         raise OtherLog
     for name in plan.logs:
         if name == plan.logs[-1] and projection.position < plan.snapshot_position <= end:
             snapshot = read_snapshot(folder / plan.snapshot, plan.snapshot_position)
+            # Below 0, the records were counted already. A cluster without processes may never have started its view.
+            if losses and projection.position >= 0 and read_tables(snapshot.state).processes:
+                losses.add_records(projection.position, snapshot.position)
             yield from projection.restore(snapshot.state, snapshot.position)
         if (folder / name).exists():
             yield from _replay_file(projection, folder / name, end)

@@ -1,17 +1,28 @@
-"""Reads a node's figures, in any kind of region. Only numbers, a version, ids of keys and a known status pass."""
+"""Reads a node's figures, in any kind of region. Only numbers, a version, ids of keys and known states pass."""
 
 from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import Any
 
 from provisioning.backends.engine.client import NodeClient
+from provisioning.backends.engine.losses import read_last_fault
 from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
 from provisioning.backends.engine.stores.manifests import KEY_ID, MAX_KEY_IDS
 
 _MAX_NUMBER = 2**53
 _VERSION = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){2}")
+
+
+class ViewStatus(StrEnum):
+    """Whether a node's view has its cell's history."""
+
+    UNUSED = "unused"  # it does not run, because it has nothing to read
+    PENDING = "pending"  # it is still reading, or another node's view is the active one
+    CURRENT = "current"
+    NO_SPACE = "no_space"
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +34,7 @@ class NodeFigures:
         position: the records in the log so far.
         is_log_server_outdated: releases before 1.8.0 do not report it, and all came with an outdated log server.
         sealing_key_ids: the keys that it encrypts with or needs; None until it has read its settings.
+        history_lost_at_ms: when a fault last cost history. Only the node with the active view knows it.
     """
 
     status: NodeStatus
@@ -40,6 +52,8 @@ class NodeFigures:
     log_server_version: str | None = None
     is_log_server_outdated: bool = False
     sealing_key_ids: list[str] | None = None
+    view: ViewStatus = ViewStatus.UNUSED
+    history_lost_at_ms: int | None = None
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -59,11 +73,24 @@ def read_figures(client: NodeClient) -> NodeFigures:
             log_server_version=_version(body.get("log_server_version")),
             is_log_server_outdated=body.get("is_log_server_outdated") is not False,
             sealing_key_ids=_key_ids(body.get("sealing_key_ids")),
+            view=_read_view(body),
+            history_lost_at_ms=read_last_fault(body),
             led_partitions=_count_led(body),
             **{name: _number(body.get(name)) for name in same},
         )
     except (ValueError, LookupError, TypeError):
         return NodeFigures(NodeStatus.UNKNOWN)
+
+
+def _read_view(body: dict[str, Any]) -> ViewStatus:
+    state = body.get("view", "off")
+    if state in ("off", "idle"):
+        return ViewStatus.UNUSED
+    # Release 1.7.0 counts no losses.
+    is_active = body.get("view_node") == body.get("node_id") and body.get("history_losses", []) is not None
+    if is_active and state in (ViewStatus.CURRENT, ViewStatus.NO_SPACE):
+        return ViewStatus(state)
+    return ViewStatus.PENDING
 
 
 def _count_led(body: dict[str, Any]) -> int | None:

@@ -62,6 +62,16 @@ def read_history(status: Mapping[str, Any]) -> tuple[HistoryState, str]:
     return HistoryState.LOST if has_recent_fault else HistoryState.DELETED_EARLY, message
 
 
+def read_last_fault(status: Mapping[str, Any]) -> int | None:
+    """Return when a fault last cost history, in ms since 1970. Deletions at the size limit are no fault."""
+    losses = status.get("history_losses")
+    if not isinstance(losses, list):
+        return None
+    return max(
+        (loss["last_at"] for loss in losses if _is_loss(loss) and loss.get("cause") != _SIZE_LIMIT), default=None
+    )
+
+
 def read_damaged_backups(status: Mapping[str, Any]) -> tuple[tuple[int, int], ...]:
     """Return the number of each backup that the node has found damaged, with the time in ms since 1970."""
     pairs = status.get("damaged_backups", ())[:_MAX_DAMAGED_BACKUPS]
@@ -89,7 +99,7 @@ def _correct_cause(loss: dict[str, Any]) -> dict[str, Any]:
 
 def _is_counted(loss: dict[str, Any]) -> bool:
     has_skipped_positions = loss.get("kind") == "records" and loss["count"] > _MAX_RECORDS
-    return loss.get("cause") != _LOST_DATA and not has_skipped_positions
+    return loss.get("cause") != _LOST_DATA and loss.get("kind") != "log_ends" and not has_skipped_positions
 
 
 def _is_loss(loss: object) -> bool:

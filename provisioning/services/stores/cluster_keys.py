@@ -171,7 +171,8 @@ class _KeyCheck:
 
     def _check_master_keys(self) -> None:
         record = self._record
-        numbers = list(self._row.backups.filter(state=BackupState.COMPLETED).values_list("number", flat=True))
+        releases = dict(self._row.backups.filter(state=BackupState.COMPLETED).values_list("number", "release"))
+        numbers = [number for number, release in releases.items() if supports(release, Feature.ENCRYPTED_SETTINGS)]
         # The nodes come first: once they have the new key, nothing that they store later needs an earlier one.
         nodes = list(self._check_nodes())
         erasures = [KeyUse(KeyHolder.ERASURES, 0, key_id) for key_id in sorted(self._archive.list_erasure_keys())]
@@ -181,7 +182,7 @@ class _KeyCheck:
         uses = [replace(use, fingerprint=known.get(use.key_id, "")) for use in found]
         record.uses = [asdict(use) for use in uses]
         record.fingerprints = sorted({use.fingerprint for use in uses})
-        record.backup_count = len(numbers)
+        record.backup_count = len(releases)
 
     def _choose_interval(self) -> timedelta:
         holders = {use.holder for use in self._record.list_uses() if use.key_id != self._current}
@@ -189,7 +190,7 @@ class _KeyCheck:
             holders.add(KeyHolder.NODE)
         if not holders:
             return CHECK_INTERVAL
-        if self._row.deleted_at or holders <= {KeyHolder.BACKUP, KeyHolder.POINTS}:
+        if self._row.deleted_at or holders <= {KeyHolder.BACKUP, KeyHolder.UNREAD_BACKUP, KeyHolder.POINTS}:
             return EXPIRY_INTERVAL
         if self._is_running and self._now - self._record.changed_at < CHANGE_TIME:
             return CHANGE_INTERVAL
@@ -218,8 +219,12 @@ class _KeyCheck:
 
     def _check_backups(self, numbers: list[int]) -> Iterator[KeyUse]:
         for number in sorted(numbers):
-            key_ids = self._list_known(KeyHolder.BACKUP, number) or sorted(self._archive.list_backup_keys(number))
-            yield from (KeyUse(KeyHolder.BACKUP, number, key_id) for key_id in key_ids)
+            key_ids = self._list_known(KeyHolder.BACKUP, number) or self._archive.list_backup_keys(number)
+            holder = KeyHolder.BACKUP
+            if key_ids is None:
+                holder = KeyHolder.UNREAD_BACKUP
+                key_ids = frozenset((*self._list_known(holder, number), *self._configured))
+            yield from (KeyUse(holder, number, key_id) for key_id in sorted(key_ids))
 
     def _check_points(self) -> Iterator[KeyUse]:
         if not self._row.archive_days:

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from common.errors import Permanent, Temporary
 from provisioning import executor
 from provisioning import selectors as read
 from provisioning.backends.engine.stores.archive import LogArchive
-from provisioning.domain.enums import OperationKind
+from provisioning.domain.key_uses import KeyHolder
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import RestoreFault
-from provisioning.errors import RestoreFailed
-from provisioning.models import Backup, Cluster
+from provisioning.models import Backup, Cluster, ClusterKeys
 from provisioning.services.outcomes import ReconcileResult
 from provisioning.services.stores.cluster_keys import map_key_ids
 
@@ -30,16 +27,15 @@ def check_keys(inputs: read.ReconcileInput, result: ReconcileResult) -> Reconcil
     An engine starts without the settings that it cannot decrypt, because that is better than nothing in a recovery.
     """
     row = inputs.row
-    is_test = row.drill_of_id is not None and inputs.situation.operation == OperationKind.CREATE
-    would_pass = is_test and result.is_complete
+    would_pass = result.passes_restore_test(inputs)
     if not (would_pass or result.restore_fault is RestoreFault.BACKUP_UNUSABLE) or row.data_source is None:
         return result
     try:
         if _lacks_key(row, row.data_source, counts_settings=would_pass):
-            return _as_failed(result, KEY_MISSING, RestoreFault.KEY_MISSING)
+            return result.as_failed_restore(KEY_MISSING, RestoreFault.KEY_MISSING)
     except (Temporary, Permanent):
         if would_pass:
-            return _as_failed(result, _NOT_CHECKED, RestoreFault.STORE_UNAVAILABLE)
+            return result.as_failed_restore(_NOT_CHECKED, RestoreFault.STORE_UNAVAILABLE)
     return result
 
 
@@ -47,16 +43,13 @@ def _lacks_key(row: Cluster, backup: Backup, *, counts_settings: bool) -> bool:
     archive = LogArchive(executor.backend_of(row.region_id, row.region.backend).bucket(), backup.cluster_id)
     needed = archive.list_erasure_keys()
     if counts_settings:
-        needed |= archive.list_backup_keys(backup.number)
+        key_ids = archive.list_backup_keys(backup.number)
+        needed |= _recall_keys(backup) if key_ids is None else key_ids
     return not needed.issubset(map_key_ids(backup.cluster_id))
 
 
-def _as_failed(result: ReconcileResult, message: str, fault: RestoreFault) -> ReconcileResult:
-    return replace(
-        result,
-        observed=result.observed and replace(result.observed, restore_fault=fault),
-        error_code=RestoreFailed.code,
-        error_message=message,
-        is_permanent=result.is_permanent or result.is_complete,
-        is_settled=False,
-    )
+def _recall_keys(backup: Backup) -> frozenset[str]:
+    """Return the keys that a backup may need according to the last check of its cluster."""
+    records = ClusterKeys.objects.filter(cluster=backup.cluster_id)
+    uses = (use for record in records for use in record.list_uses() if use.number == backup.number)
+    return frozenset(use.key_id for use in uses if use.holder in (KeyHolder.BACKUP, KeyHolder.UNREAD_BACKUP))

@@ -115,6 +115,33 @@ def test_a_backup_in_progress_may_need_any_key(backup, old):
     assert report_of(old).state is KeyState.NEEDED
 
 
+@pytest.mark.parametrize("content", [None, b"{"], ids=["missing", "damaged"])
+def test_a_backup_may_need_any_key_until_its_manifest_is_back(alice, cluster, region, old, content):
+    row = create_backup(alice, cluster)
+    name = f"{cluster.pk}/1/{row.number}/manifest.json"
+    if content:
+        region.store.write(name, content)
+    check()
+    assert f"unread backup {row.number}." in report_of(old).needs[0]
+
+    region.store.write(name, manifest_of(row.created_at, since=row.created_at, key_id=derive_key_id(NEW, cluster.pk)))
+    check()
+
+    assert report_of(old).state is KeyState.UNUSED
+
+
+def test_removing_a_key_that_an_unread_backup_may_need_alerts_and_fails_its_test(alice, cluster, settings):
+    row = create_backup(alice, cluster)
+    check()
+
+    settings.MASTER_KEYS = (NEW,)
+    check()
+    reconcile_until_idle(services.drill_backup(actor=alice.actor, backup_id=row.pk).cluster)
+
+    assert list_alerting() == [cluster]
+    assert "a master key that Flowplane no longer has" in Backup.objects.get().error_message
+
+
 def test_the_first_check_after_an_upgrade_restarts_nothing(cluster, region, old):
     Cluster.objects.update(release="1.8.0")
     ClusterKeys.objects.all().delete()

@@ -46,7 +46,7 @@ class ChainCheck(NamedTuple):
 
     Attributes:
         must_end: it may contain erased data, or is of another release.
-        lacks_history: the view's files have been replaced since it began.
+        lacks_history: the view's files have been replaced since it began, or may have what it began without.
         has_space: the node's disk could take the checkpoint of a new chain.
     """
 
@@ -125,10 +125,12 @@ class OwnAttempt:
             return None
         has_space = self._view.views.has_space_for_checkpoint()
         has_erased_data = self._archive.erasures.ends(chain, counts_unfinished=self._is_backup and has_space)
+        # A frozen cluster's clients are waiting, and the target of its move has this chain already.
+        may_close_gap = chain.has_gap and self._is_backup and has_space and not self._node.freeze.sealed_for
         return ChainCheck(
             # A manifest names one release, which must be able to read the whole chain.
             must_end=has_erased_data or previous.release != __version__,
-            lacks_history=self._view.views.find_generation() not in (0, chain.generation),
+            lacks_history=may_close_gap or self._view.views.find_generation() not in (0, chain.generation),
             has_space=has_space,
         )
 

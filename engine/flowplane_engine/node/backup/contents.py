@@ -75,6 +75,7 @@ class Chain(msgspec.Struct):
         events: the id of the event log, and the position of its last record in the chain.
         generation, checkpoint_size: describe the view's files in the first segment (`node.backup.view_data`).
         clean_at: when the last erasure before the chain's beginning was finished (`node.backup.erasures`).
+        has_gap: the first segment lacks a part of the history or the events, which a new chain may have.
     """
 
     chain: str
@@ -90,6 +91,7 @@ class Chain(msgspec.Struct):
     generation: int = 0
     checkpoint_size: int = 0
     clean_at: int = 0
+    has_gap: bool = False
 
     @property
     def name(self) -> str:

@@ -6,7 +6,6 @@ The chain's log brings the checkpoint's history up to any later time, so the his
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
 from flowplane_engine.node.backup.contents import name_earlier_log
@@ -83,6 +82,7 @@ class ViewData:
         else:
             logger.error("archive_lacks_history reason=no_space")
         chain.checkpoint_size = sum(checkpoint.sizes.values())
+        chain.has_gap = bool(checkpoint.damaged_files)
         if checkpoint.lacks_events:
             gap = frames.wrap(GAP_POSITION, b"%d" % self._node.clock.read_ms())
             chain.checkpoint_size += (folder / EVENT_RECORDS).write_bytes(gap)
@@ -90,9 +90,11 @@ class ViewData:
             position = checkpoint.positions.get(partition, 0)
             if chain.generation and 0 <= position < start:
                 file = folder / name_earlier_log(partition)
-                # A view that lags beyond the log gets the same gap as a restore.
-                with suppress(LogDamaged):
+                try:
                     await export_log(self._node.replicas[partition].log, position, start, file)
+                except LogDamaged:
+                    # A view that lags beyond the log gets the same gap as a restore.
+                    chain.has_gap = True
                 chain.checkpoint_size += file.stat().st_size
         if stream := (await self._events.refresh()).id:
             chain.events = stream, checkpoint.event_positions.get(stream, 0)
@@ -114,6 +116,7 @@ class ViewData:
                         raise LogDamaged("the event log was truncated")
                     # An empty record marks the gap.
                     file.write(frames.wrap(found - 1, b""))
+                    chain.has_gap = True
                 position = found
                 file.write(frames.wrap(position, record))
         chain.events = head.id, head.last

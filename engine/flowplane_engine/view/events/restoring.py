@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.protocol.events.cloudevents import Event
 from flowplane_engine.protocol.events.records import decode_record
 from flowplane_engine.protocol.history import EVENT_RECORDS, EVENTS_COPY, GAP_POSITION, ORIGINALS
+from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.storage.log import frames
 from flowplane_engine.support.files import rename_durably
 from flowplane_engine.view.history.tables.database import is_damage, transaction
@@ -19,12 +20,17 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.history.losses import LossCounter
 
 _AT_ONCE: Final = 100
 
 
 def restore_events(
-    restored: Path, until: int | None, open_store: Callable[[], EventStore], history: sqlite3.Connection
+    restored: Path,
+    until: int | None,
+    open_store: Callable[[], EventStore],
+    history: sqlite3.Connection,
+    losses: LossCounter,
 ) -> Iterator[None]:
     """A restore in place keeps later events, which have happened all the same. Yields between transactions."""
     data = restored.parent
@@ -46,17 +52,22 @@ def restore_events(
         has_gap = False
         for position, record in frames.read_all(records) if records.exists() else ():
             if position == GAP_POSITION:
-                store.note_gap(history, int(record))
+                _note_gap(store, history, int(record), losses)
                 continue
             with transaction(store.database):
                 for batch in decode_record(record) if record else ():
                     if has_gap:
-                        store.note_gap(history, batch.received_at)
+                        _note_gap(store, history, batch.received_at, losses)
                     if since <= batch.received_at <= (until or batch.received_at):
                         store.add(batch.events, batch.received_at)
                     has_gap = False
             has_gap |= not record
             yield
+
+
+def _note_gap(store: EventStore, history: sqlite3.Connection, until: int, losses: LossCounter) -> None:
+    if store.note_gap(history, until):
+        losses.add(LossKind.LOG_ENDS, 1)
 
 
 def _add_copy(store: EventStore, copy: Path, until: int) -> Iterator[None]:

@@ -25,6 +25,11 @@ def add_past(node, client, name):
     return key
 
 
+def list_losses(node):
+    wait_until(lambda: node.status()["view"] == "current")
+    return [(loss["kind"], loss["cause"]) for loss in node.status()["history_losses"]]
+
+
 def count_interventions(client, key):
     return len(client.ask(f"instances/{key}")["interventions"])
 
@@ -71,6 +76,7 @@ def test_a_restore_and_its_rollback_each_get_their_history(tmp_path, prefix, mon
         node.options = *OPTIONS, *prefix.restoring(2)
         node.start()
         assert (read_past(client), count_interventions(client, repaired)) == (backed_up, 1)
+        assert list_losses(node) == []
         assert "ERROR" not in node.errors
 
 
@@ -109,6 +115,29 @@ def test_a_damaged_file_that_a_backup_leaves_out_is_a_stall_and_then_a_gap(tmp_p
         client.ask("events")
         with closing(sqlite3.connect(node.folder / "view/view.db")) as database:
             assert database.execute("SELECT kind, since FROM gaps").fetchall() == [("events", 0)]
+        assert list_losses(node) == [("log_ends", "damage")]
+
+
+def test_a_restore_counts_the_history_that_its_backup_has_left_out(tmp_path, prefix):
+    with NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
+        node.deploy()
+        for number in range(4):
+            add_past(node, client, number)
+            wait_until(lambda: node.status()["view"] == "current" and not node.status()["unviewed_records"])
+        node.stop()
+        file = node.folder / "view/view.db"
+        shutil.copytree(file.parent, tmp_path / "whole")
+        damage_unread_page(file)
+        node.start()
+        assert back_up(node, 1) == "done"
+        node.stop()
+        shutil.rmtree(file.parent)
+        (tmp_path / "whole").rename(file.parent)
+        node.start()
+        assert back_up(node, 2) == "done"
+    for number, losses in ((1, [("records", "damage")]), (2, [])):
+        with NodeProcess(tmp_path / f"copy-{number}", *OPTIONS, *prefix.restoring(number)) as node:
+            assert list_losses(node) == losses
 
 
 @pytest.mark.chaos

@@ -142,15 +142,24 @@ class LogArchive:
         point = _Points(self._bucket, self._cluster_id).first_from(EPOCH)
         return (chain_began_at(point.chain) or EPOCH) if point else None
 
+    def find_backup(self, number: int) -> Manifest | None:
+        """Return a backup's manifest, unless it is missing, damaged or without a chain. One request."""
+        with suppress(DamagedManifest):
+            return self._read_backup(number)
+        return None
+
     def find_backup_start(self, number: int) -> datetime:
         """Return when a backup's chain began, or `EPOCH` if its manifest does not say. One request."""
-        if manifest := self._find_backup(number):
+        if manifest := self.find_backup(number):
             return chain_began_at(manifest.chain) or EPOCH
         return EPOCH
 
-    def list_backup_keys(self, number: int) -> frozenset[str]:
-        """Return the ids of the keys that a backup's settings need. One request."""
-        manifest = self._find_backup(number)
+    def list_backup_keys(self, number: int) -> frozenset[str] | None:
+        """Return the ids of the keys that a backup's settings need, or None without its manifest. One request."""
+        try:
+            manifest = self._read_backup(number)
+        except DamagedManifest:
+            return None
         return manifest.key_ids if manifest else frozenset()
 
     def list_erasure_keys(self) -> frozenset[str]:
@@ -180,11 +189,9 @@ class LogArchive:
             return self._read(point)[1].key_ids
         return frozenset()
 
-    def _find_backup(self, number: int) -> Manifest | None:
+    def _read_backup(self, number: int) -> Manifest | None:
         content = self._bucket.read(f"{self._cluster_id}/1/{number}/manifest.json", max_bytes=MAX_MANIFEST_BYTES + 1)
-        with suppress(DamagedManifest):
-            return parse_manifest(content or b"", of=f"backup {number}")
-        return None
+        return parse_manifest(content or b"", of=f"backup {number}")
 
     def _read(self, point: Point) -> tuple[bytes, Manifest]:
         name = f"the restore point of {point.taken_at:%Y-%m-%d %H:%M:%S} UTC"
