@@ -97,7 +97,9 @@ class StoreAccess(ABC):
         store, hours = require_store(self._store), self.find_scope().hours
         file, name, renew_at = configparser.ConfigParser(interpolation=None), profile_of(store), 0.0
         # Some stores revoke the keys of a key that was replaced.
-        issuer = sha256(f"{store.access_key} {store.role_arn} {hours}".encode()).hexdigest()[:12]
+        # An engine without a scoped key has the secret itself, and needs a new one even under the same name.
+        shared_secret = "" if hours else store.secret_key
+        issuer = sha256(f"{store.access_key} {store.role_arn} {hours}{shared_secret}".encode()).hexdigest()[:12]
         try:
             file.read_string(present)
         except configparser.Error:
