@@ -44,6 +44,10 @@ class Customer(UserClient):
 
     password: str
 
+    @property
+    def cookies(self) -> dict[str, str]:
+        return self._session.cookies.get_dict()
+
     def set_up_second_factor(self) -> None:
         """Activate an authenticator app."""
         assert self.submit("/accounts/reauthenticate/", password=self.password)

@@ -11,6 +11,7 @@ from pathlib import Path
 import grpc
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
+from embedded.http_client import wait_for
 from examples.order_fulfilment.orders import COMMAND_TIMEOUT_SECONDS
 from examples.order_fulfilment.retries import RETRYABLE_CODES, delays
 from tests.e2e.engine import PROCESS, PROCESS_ID, retry_rpc
@@ -30,16 +31,24 @@ class Counts:
 
 
 class Traffic:
-    """Runs for the duration of a `with` block, on one connection and one token."""
+    """Runs for the duration of a `with` block, on one connection."""
 
     def __init__(self, variables: Mapping[str, str], token: str) -> None:
         roots = Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]).read_bytes()
         self._channel = grpc.secure_channel(variables["ZEEBE_ADDRESS"], grpc.ssl_channel_credentials(roots))
         self._gateway = gateway_pb2_grpc.GatewayStub(self._channel)
-        self._metadata = (("authorization", f"Bearer {token}"),)
+        self.use_token(token)
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run)
         self.counts = Counts()
+
+    def use_token(self, token: str) -> None:
+        self._metadata = (("authorization", f"Bearer {token}"),)
+
+    def wait_for_calls(self) -> None:
+        """Wait until a call that begins after this moment has ended."""
+        wanted = self.counts.calls + 2
+        wait_for(lambda: self.counts.calls >= wanted or None, seconds=2 * COMMAND_TIMEOUT_SECONDS, what="The next call")
 
     def __enter__(self) -> Traffic:
         resource = gateway_pb2.Resource(name="one-step.bpmn", content=PROCESS.encode())
