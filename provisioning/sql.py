@@ -297,11 +297,14 @@ def history_statement(limit: int, organization: str = "%(organization_id)s") -> 
     """  # noqa: S608 - no user input
 
 
+# The organizations that are confined to any regions, for `Region.admits`.
+ALL_CONFINED = "ARRAY(SELECT DISTINCT unnest(confined_organizations) FROM provisioning_region)"
+
 # The catalogue rows for a new cluster; any of them may be missing. A transaction that waits for the region's lock reads
 # the updated row, which counts every cluster added in the meantime.
 _CATALOGUE = """
 WITH region AS (SELECT * FROM provisioning_region WHERE slug = %(region)s::text FOR NO KEY UPDATE)
-SELECT {columns}, EXISTS (SELECT FROM provisioning_region WHERE %(organization_id)s::uuid = ANY(confined_organizations))
+SELECT {columns}, {all_confined}
 FROM (SELECT) AS requested
 LEFT JOIN region ON true
 LEFT JOIN provisioning_plantype AS size ON size.slug = %(size)s::text AND size.is_offered
@@ -318,7 +321,7 @@ END
 
 def catalogue_statement(columns: str) -> str:
     """Return SQL that reads a new cluster's catalogue rows and locks its region, for `region_choice`."""
-    return _CATALOGUE.format(columns=columns)
+    return _CATALOGUE.format(columns=columns, all_confined=ALL_CONFINED)
 
 
 def claim_statement(columns: str, *, ttl: timedelta, by_id: bool, is_after_outage: bool = False) -> str:

@@ -155,10 +155,12 @@ def _check_regions() -> HealthCheck:
     warnings, ages = [], []
     for region in selectors.regions():
         age = workqueue.watch_age_seconds(region.slug)
+        # Anybody can read this, and a reserved region's name may be its customer's.
+        name = "a reserved region" if region.reserved_for else region.slug
         if warning := _region_warning(region, age):
-            warnings.append(f"{region.slug}: {warning}")
+            warnings.append(f"{name}: {warning}")
         elif age is not None:
-            ages.append(f"{region.slug} {age:.0f} s ago")
+            ages.append(f"{name} {age:.0f} s ago")
     message = f"Warnings: {'; '.join(warnings)}." if warnings else "All regions are reachable."
     return HealthCheck(True, f"{message} Last watch update: {', '.join(ages)}." if ages else message)
 

@@ -8,7 +8,7 @@ from uuid import UUID
 
 from django.contrib import admin, messages
 from django.db.models import Q, QuerySet
-from django.forms import CheckboxSelectMultiple, ChoiceField, MultipleChoiceField
+from django.forms import CharField, CheckboxSelectMultiple, ChoiceField, MultipleChoiceField
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
 from django.template.response import TemplateResponse
@@ -16,11 +16,11 @@ from django.urls import URLPattern, path, reverse
 
 from common.errors import ControlPlaneError
 from provisioning.models import Cluster, Region
-from provisioning.services.operator.actions import ACTIONS, ActionArgument, OperatorAction, perform
+from provisioning.services.operator.actions import ACTIONS, TOGETHER_WITH, ActionArgument, OperatorAction, perform
 from provisioning.services.operator.run import within
 from tenants.admin.base import operator_of
 from tenants.admin.display import page_of
-from tenants.admin.forms import ReasonForm
+from tenants.admin.forms import CommaListField, ReasonForm
 from tenants.admin.impact import CONFIRMATION_FIELD
 from tenants.models import Organization
 from tenants.roles import OperatorRole
@@ -85,6 +85,12 @@ def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAc
         "opts": row._meta,
     }
     for argument in action.arguments:
+        if argument is TOGETHER_WITH:
+            help_text = "The IDs of further organizations, separated by commas. They read your reason too."
+            form.fields[argument.name] = CommaListField(
+                CharField(), label=argument.label, required=False, help_text=help_text
+            )
+            continue
         choices = argument.choices(within(operator, row.organization_id) if isinstance(row, Cluster) else operator, row)
         form.fields[argument.name] = _build_field(argument, choices)
         if not choices:

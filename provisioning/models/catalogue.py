@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from uuid import UUID
 
 from django.contrib.postgres.fields import ArrayField
 from django.core.exceptions import ValidationError
 from django.db import models
+from django.db.models.expressions import RawSQL
 
+from provisioning import sql
 from provisioning.domain.catalogue import estimate_instances
 from provisioning.domain.enums import (
     RegionState,
@@ -18,6 +21,7 @@ from provisioning.domain.spec import DEFAULT_CPU_MILLIS, Gateway
 from tenants.naming import MAX_REASON_LENGTH
 
 BACKEND_NAMES = {"local": "local process", "kubernetes": "Kubernetes"}
+_ALL_CONFINED = RawSQL(sql.ALL_CONFINED, (), output_field=ArrayField(models.UUIDField()))  # noqa: S611 - a constant
 _TOTAL_HELP = "What engines can have. It only serves forecasts and alerts. Empty in a local region: its machine’s."
 
 
@@ -81,11 +85,24 @@ class Region(models.Model):
                 {"labels": f"“{invalid[0]}” is not a valid label. Use name=value, such as country=de."}
             )
 
-    def admits(self, organization_id: UUID, *, is_confined: bool) -> bool:
-        """Return whether an organization may see and use the region."""
+    @classmethod
+    def list_with_access(cls) -> list[Region]:
+        """Return all regions, each ready to answer `admits` without a query. One query."""
+        regions = list(Region.objects.annotate(confined=_ALL_CONFINED).order_by("slug"))
+        for region in regions:
+            region.all_confined = region.confined
+        return list(regions)
+
+    @cached_property
+    def all_confined(self) -> list[UUID]:
+        """The organizations that are confined to any regions. One query, unless it was read with the row."""
+        return list(Region.objects.values_list(_ALL_CONFINED, flat=True).get(pk=self.pk))
+
+    def admits(self, organization_id: UUID) -> bool:
+        """Return whether an organization may see and use the region. Every way into a region asks this."""
         if self.reserved_for and organization_id not in self.reserved_for:
             return False
-        return not is_confined or organization_id in self.confined_organizations
+        return organization_id in self.confined_organizations or organization_id not in self.all_confined
 
     @property
     def capacity(self) -> RegionCapacity:

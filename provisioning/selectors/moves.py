@@ -29,20 +29,15 @@ def list_targets() -> list[Region]:
     """Return all regions. Their counts include the clusters on their way there, as far as this role sees them."""
     coming = Move.objects.filter(switched_at=None, operation__state__in=OPEN_STATES)
     counts = dict(coming.values_list("target").annotate(Count("pk")))
-    regions = list(Region.objects.order_by("slug"))
+    regions = Region.list_with_access()
     for region in regions:
         region.cluster_count += counts.get(region.pk, 0)
     return regions
 
 
-def is_admitted(row: Cluster, region: Region) -> bool:
-    """Return whether the cluster's organization may see and use a region. No query."""
-    return region.admits(row.organization_id, is_confined=row.organization_id in row.region.confined_organizations)
-
-
 def target_refusal(row: Cluster, region: Region) -> str:
-    """Return why a cluster cannot go to this region now, as a clause, or "" if it can. No query."""
-    if not is_admitted(row, region):
+    """Return why a cluster cannot go to this region now, as a clause, or "" if it can."""
+    if not region.admits(row.organization_id):
         return NO_SUCH_REGION
     reasons = {
         "the cluster is already there": region.pk == row.region_id,
@@ -65,7 +60,7 @@ def choose_target(row: Cluster, regions: Sequence[Region]) -> Region:
 
     Older clusters have not stored which labels they require. Raises `NoRegionAvailable`.
     """
-    others = [region for region in regions if region.pk != row.region_id and is_admitted(row, region)]
+    others = [region for region in regions if region.pk != row.region_id and region.admits(row.organization_id)]
     reasons = {region: target_refusal(row, region) for region in others}
     lacking = {region: len({*row.region.labels} - {*region.labels}) for region, reason in reasons.items() if not reason}
     best = placement.choose_region(it.capacity for it, count in lacking.items() if count == min(lacking.values()))

@@ -62,9 +62,7 @@ def regions() -> list[Region]:
 
 def regions_of(organization_id: UUID) -> list[Region]:
     """Return the regions that an organization may see and use. One query."""
-    rows = regions()
-    is_confined = any(organization_id in region.confined_organizations for region in rows)
-    return [region for region in rows if region.admits(organization_id, is_confined=is_confined)]
+    return [region for region in Region.list_with_access() if region.admits(organization_id)]
 
 
 def sizes_for(row: Cluster) -> list[Size]:

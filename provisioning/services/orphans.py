@@ -21,7 +21,6 @@ from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Move, Orphan, Region, Release, SelfTest, Size
-from provisioning.selectors.options import regions_of
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
@@ -392,7 +391,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
         raise Conflict("The manifest names no known organization. This orphan can only be deleted.")
     if Closure.objects.filter(organization=organization).exclude(state=ClosureState.SCHEDULED).exists():
         raise Conflict("Its organization was closed. This orphan can only be deleted.")
-    if entry.region not in regions_of(organization.pk):
+    if not entry.region.admits(organization.pk):
         raise Conflict(
             f"Its organization may not use the region “{entry.region_id}”. On the organization’s page, first reserve "
             "that region for it, or add the region to its confinement."

@@ -19,7 +19,7 @@ from provisioning.api.operator.schemas import ActionResultSchema, FleetOperation
 from provisioning.api.queries import DryRunQuery
 from provisioning.api.schemas import PreviewSchema
 from provisioning.selectors.operator_lists import OPERATIONS, OperatorList
-from provisioning.services.operator.actions import ActionArgument, OperatorAction, perform
+from provisioning.services.operator.actions import TOGETHER_WITH, ActionArgument, OperatorAction, perform
 from provisioning.services.operator.run import within
 from tenants.api.base import StrictSerializer, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
@@ -70,7 +70,9 @@ def read_routes(
 
 def _build_field(argument: ActionArgument) -> serializers.CharField | serializers.ListField:
     if argument.is_list:
-        return serializers.ListField(child=serializers.CharField(), max_length=100)
+        return serializers.ListField(
+            child=serializers.CharField(), max_length=100, required=argument is not TOGETHER_WITH
+        )
     return serializers.CharField()
 
 

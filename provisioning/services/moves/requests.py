@@ -12,7 +12,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import BackupNotUsable, InvalidSpec, NotAvailable
 from provisioning.models import IS_MANAGED, Cluster, Move, Operation, Region
 from provisioning.policy import Change
-from provisioning.selectors.moves import NO_SUCH_REGION, choose_target, is_admitted, list_targets, target_refusal
+from provisioning.selectors.moves import NO_SUCH_REGION, choose_target, list_targets, target_refusal
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.validating.validation import ValidatedChange
 from tenants.actor import Actor
@@ -76,7 +76,7 @@ def _resolve(row: Cluster, slug: str) -> Region:
 
 def _begin(actor: Actor, row: Cluster, kind: OperationKind, target: Region, steps: tuple[StepKind, ...]) -> Operation:
     # The lock keeps an operator from reserving the region for others before this move is visible.
-    if not is_admitted(row, Region.objects.select_for_update(no_key=True).get(pk=target.pk)):
+    if not Region.objects.select_for_update(no_key=True).get(pk=target.pk).admits(row.organization_id):
         raise InvalidSpec(f"The cluster cannot go to “{target.pk}”: {NO_SUCH_REGION}.", field="region")
     operation = save_change(actor, row, ValidatedChange(kind, {}, {"region": [row.region_id, target.pk]}, steps))
     row.moves.filter(old_region=target, has_old_engine=True).update(kept_until=Now(), due_at=Now())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
@@ -45,6 +45,11 @@ class ActionArgument:
     label: str
     choices: Callable[[Actor, Any], Sequence[str]]
     is_list: bool = False
+
+
+# The ids of further organizations that an action concerns. They are optional and typed, and no organization's audit
+# trail names the others.
+TOGETHER_WITH = ActionArgument("together_with", "Together with", lambda _actor, _row: (), is_list=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,7 +202,10 @@ ACTIONS = (
         description="Only the organizations for which a region is reserved see and use it.",
         is_relevant=lambda row: not row.closes_at,
         roles=(OperatorRole.FLEET,),
-        arguments=(ActionArgument("region", "Region", lambda _actor, row: region_access.list_reservable(row)),),
+        arguments=(
+            ActionArgument("region", "Region", lambda _actor, row: region_access.list_reservable(row)),
+            TOGETHER_WITH,
+        ),
     ),
     OperatorAction(
         Organization,
@@ -208,7 +216,10 @@ ACTIONS = (
         description="The region stays reserved for its other organizations. If it has none, it is closed.",
         is_relevant=region_access.list_reserved,
         roles=(OperatorRole.FLEET,),
-        arguments=(ActionArgument("region", "Region", lambda _actor, row: region_access.list_reserved(row)),),
+        arguments=(
+            ActionArgument("region", "Region", lambda _actor, row: region_access.list_reserved(row)),
+            TOGETHER_WITH,
+        ),
     ),
     OperatorAction(
         Organization,
@@ -438,15 +449,26 @@ def perform(
     row = _lock_target(action, target_id)
     organization_id = row.pk if isinstance(row, Organization) else getattr(row, "organization_id", None)
     run = ActionRun(within(actor, organization_id) if organization_id else actor, reason, is_dry_run)
+    arguments.setdefault(TOGETHER_WITH.name, [])
     action.apply(run, row, *(arguments[argument.name] for argument in action.arguments))
     if is_dry_run:
         transaction.set_rollback(True)
         return run
-    changes = {name: (None, value) for name, value in {"name": row.name, "reason": reason, **arguments}.items()}
+    del arguments[TOGETHER_WITH.name]
+    details = {"reason": reason, **arguments}
+    _announce(action, actor, row, organization_id, details)
+    for organization in run.further_targets:
+        _announce(action, actor, organization, organization.pk, details)
+    return run
+
+
+def _announce(
+    action: OperatorAction, actor: Actor, row: Any, organization_id: UUID | None, details: Mapping[str, object]
+) -> None:
+    changes = {name: (None, value) for name, value in {"name": row.name, **details}.items()}
     event = audit.record(actor, action=action.audit_action, target=row, changes=changes)
     for user in [row] if isinstance(row, User) else _list_managers(organization_id, row):
         tenancy.queue_mail(kind=MailKind.OPERATOR_ACTION, address=user.email, user=user, subject_id=str(event.pk))
-    return run
 
 
 def _list_managers(organization_id: UUID | None, target: object) -> list[User]:

@@ -6,7 +6,8 @@ Each action gets an organization that is locked with its clusters.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from uuid import UUID
 
 from django.db.models import Q, QuerySet
 
@@ -40,18 +41,22 @@ def list_confinable(organization: Organization) -> list[str]:
     return _list_slugs(Q(reserved_for=[]) | Q(reserved_for__contains=[organization.pk]))
 
 
-def reserve(run: ActionRun, organization: Organization, slug: str) -> None:
-    """Add an organization to those for which a region is reserved."""
+def reserve(run: ActionRun, organization: Organization, slug: str, together_with: Collection[str]) -> None:
+    """Add an organization, and others by their ids, to those for which a region is reserved."""
     region = _lock_region(slug)
     if organization.pk in region.reserved_for:
         raise Conflict("The region is already reserved for this organization.", field="region")
-    region.reserved_for.append(organization.pk)
+    others = [it for it in _find_others(organization, together_with) if it.pk not in region.reserved_for]
+    region.reserved_for += [it.pk for it in (organization, *others)]
     strangers = _query_clusters_in([slug]).exclude(organization__in=region.reserved_for)
-    _require_none(strangers, f"Other organizations have clusters in “{slug}”")
+    sharing = _suggest_together("To share the region", strangers.values_list("organization", flat=True))
+    _require_none(strangers, f"Other organizations have clusters in “{slug}”", sharing)
     confined = Organization.objects.filter(pk__in=region.confined_organizations).exclude(pk__in=region.reserved_for)
     if other := confined.first():
-        raise Conflict(f"The organization {other} is confined to “{slug}”. Change its regions first.")
+        sharing = _suggest_together("To share the region", confined.values_list("pk", flat=True))
+        raise Conflict(f"The organization {other} is confined to “{slug}”. Change its regions first. {sharing}")
     region.save(update_fields=["reserved_for"])
+    run.further_targets += others
     holders = Organization.objects.filter(pk__in=region.reserved_for).order_by("name")
     run.notes.append(f"The region “{slug}” is reserved for: {', '.join(map(str, holders))}.")
     if not region.is_open:
@@ -60,17 +65,21 @@ def reserve(run: ActionRun, organization: Organization, slug: str) -> None:
         run.notes.append("The organization is confined to other regions. Add this one to them, so that it can be used.")
 
 
-def end_reservation(run: ActionRun, organization: Organization, slug: str) -> None:
-    """Remove an organization from those for which a region is reserved. After the last one, the region is closed."""
+def end_reservation(run: ActionRun, organization: Organization, slug: str, together_with: Collection[str]) -> None:
+    """Remove organizations from those for which a region is reserved. After the last one, the region is closed."""
     region = _lock_region(slug)
     if organization.pk not in region.reserved_for:
         raise Conflict("The region is not reserved for this organization.", field="region")
-    if organization.pk in region.confined_organizations:
-        raise Conflict(f"The organization is confined to “{slug}”. Change its regions first.")
-    region.reserved_for.remove(organization.pk)
+    others = [it for it in _find_others(organization, together_with) if it.pk in region.reserved_for]
+    for leaving in (organization, *others):
+        if leaving.pk in region.confined_organizations:
+            raise Conflict(f"The organization {leaving} is confined to “{slug}”. Change its regions first.")
+        region.reserved_for.remove(leaving.pk)
+    run.further_targets += others
     if region.reserved_for:
-        own = _query_clusters_in([slug]).filter(organization=organization)
-        _require_none(own, f"The organization has clusters in “{slug}”")
+        own = _query_clusters_in([slug]).filter(organization__in=[organization, *others])
+        ending = _suggest_together("To end all its reservations", region.reserved_for)
+        _require_none(own, f"Clusters would lose their right to be in “{slug}”", ending)
         run.notes.append("The region stays reserved for its other organizations.")
     else:
         # An empty region would otherwise get the next cluster of any stranger.
@@ -105,6 +114,22 @@ def lift_confinement(run: ActionRun, organization: Organization) -> None:
     run.notes.append(f"The organization can use: {', '.join(list_confinable(organization))}.")
 
 
+def _find_others(organization: Organization, ids: Collection[str]) -> list[Organization]:
+    found = set()
+    for text in ids:
+        try:
+            found.add(Organization.objects.get(pk=UUID(text)))
+        except (ValueError, Organization.DoesNotExist):
+            raise InvalidSpec(f"No organization has the ID “{text}”.", field="together_with") from None
+    return sorted(found - {organization}, key=str)
+
+
+def _suggest_together(purpose: str, organization_ids: Iterable[UUID]) -> str:
+    organizations = Organization.objects.filter(pk__in=organization_ids).order_by("name")[:_MAX_NAMED]
+    listed = ", ".join(f"{it.pk} ({it})" for it in organizations)
+    return f"{purpose} instead, add these IDs to “Together with”: {listed}."
+
+
 def _list_slugs(condition: Q) -> list[str]:
     return list(Region.objects.filter(condition).order_by("slug").values_list("slug", flat=True))
 
@@ -136,7 +161,7 @@ def _query_clusters_in(slugs: Collection[str]) -> QuerySet[Cluster]:
     return Cluster.objects.live().filter(Q(region__in=slugs) | Q(pk__in=coming.values("cluster")))
 
 
-def _require_none(clusters: QuerySet[Cluster], problem: str) -> None:
+def _require_none(clusters: QuerySet[Cluster], problem: str, alternative: str = "") -> None:
     if names := list(clusters.order_by("name").values_list("name", flat=True)[:_MAX_NAMED]):
         listed = ", ".join(f"“{name}”" for name in names)
-        raise Conflict(f"{problem}, such as {listed}. Move or delete those clusters first.")
+        raise Conflict(f"{problem}, such as {listed}. Move or delete those clusters first. {alternative}".strip())

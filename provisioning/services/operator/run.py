@@ -10,6 +10,7 @@ from uuid import UUID
 from provisioning.models import Cluster, Operation
 from provisioning.services.cluster.previews import Preview, preview
 from tenants.actor import Actor
+from tenants.models import Organization
 from tenants.roles import Permission
 
 # Never those of the view.
@@ -49,6 +50,8 @@ class ActionRun:
     previews_clusters: bool = True
     effects: list[ClusterEffect] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    # They get the action's audit event and mail too.
+    further_targets: list[Organization] = field(default_factory=list)
 
     def change(
         self, service: Callable[..., Operation], row: Cluster, *, how_to_undo: str = "", **arguments: Any

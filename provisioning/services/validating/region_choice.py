@@ -140,12 +140,13 @@ def _resolve_in_region(request: ClusterRequest, organization_id: UUID, slug: str
     requested = {name: getattr(request, name) for name, _ in _CATALOGUE_MODELS} | {"region": slug}
     # PostgreSQL rejects NUL in parameters, and no name contains one.
     names = {key: name.replace("\0", "\ufffd") for key, name in requested.items()}
-    values = sql.fetch(_lookup_statement(), {**names, "organization_id": organization_id})
+    values = sql.fetch(_lookup_statement(), names)
     assert values is not None
     columns = iter(values)
     found: list[Any] = [sql.read_instance(model, columns) for _, model in _CATALOGUE_MODELS]
-    if found[0] is not None and not found[0].admits(organization_id, is_confined=next(columns)):
-        found[0] = None
+    if region := found[0]:
+        region.all_confined = next(columns)
+        found[0] = region if region.admits(organization_id) else None
     return found
 
 
@@ -173,7 +174,7 @@ def require_capacity(region_id: str, organization_id: UUID) -> Region:
         NoRegionAvailable: the region is full, or the organization may no longer use it.
     """
     region = Region.objects.select_for_update(no_key=True).get(pk=region_id)
-    if region not in regions_of(organization_id):
+    if not region.admits(organization_id):
         raise NoRegionAvailable(
             f"Your organization can no longer use the region “{region_id}”. Create a cluster from the backup instead.",
             field="region",

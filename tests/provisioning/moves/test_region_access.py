@@ -2,6 +2,7 @@
 
 import pytest
 from django.db.models.functions import Now
+from django.urls import reverse
 from django.utils import timezone
 
 from common.errors import Conflict, InvalidRequest
@@ -13,8 +14,9 @@ from provisioning.selectors.service_notices import current_notices, public_notic
 from provisioning.services import orphans, regions
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from provisioning.services.operator.notices import apply_fields
-from tests.operator_site.operators import act
-from tests.operator_site.pages import make_orphan
+from tenants.models import AuditEvent
+from tests.operator_site.operators import act, sign_in, token_client
+from tests.operator_site.pages import make_orphan, submit
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR, act_on_region, create_backup
 from tests.provisioning.moves.conftest import run_until
@@ -207,3 +209,58 @@ def test_a_notice_does_not_name_a_reserved_region_beside_another(other, acorn):
 
     with pytest.raises(InvalidRequest, match="a notice of its own"):
         apply_fields(Announcement(), {"regions": ["other", "pretend"]})
+
+
+def test_the_public_readiness_check_does_not_name_a_reserved_region(cluster, acorn, client):
+    reserve(acorn, "pretend")
+
+    message = client.get("/readyz").json()["checks"]["regions"]["message"]
+
+    assert "pretend" not in message
+    assert "a reserved region" in message
+
+
+def test_a_copy_into_a_barred_region_is_refused(barred, alice):
+    backup = create_backup(alice, barred)
+
+    with pytest.raises(InvalidSpec, match="Unknown region"):
+        create(alice, region="other", from_backup=backup.pk)
+
+
+@pytest.fixture
+def shared(cluster, charlie):
+    """Acorn and Birch both have a cluster in the region `pretend`."""
+    create(charlie, region="pretend")
+
+
+def test_a_refused_reservation_says_how_to_share_the_region(shared, acorn, birch):
+    with pytest.raises(Conflict, match=f"“Together with”: {birch.pk}"):
+        reserve(acorn, "pretend")
+
+
+def test_a_region_in_use_is_reserved_for_both_of_its_organizations(shared, acorn, birch):
+    url = reverse("admin:action_organization_reserve_region", args=[acorn.pk])
+
+    submit(sign_in("fleet"), url, {"reason": "Their contract.", "region": "pretend", "together_with": f" {birch.pk},"})
+
+    assert Region.objects.get(pk="pretend").reserved_for == [acorn.pk, birch.pk]
+    events = AuditEvent.objects.filter(action="operator.organization.reserve_region_requested")
+    assert {it.organization_id: set(it.changes) for it in events} == {
+        key: {"name", "reason", "region"} for key in (acorn.pk, birch.pk)
+    }
+
+
+def test_a_shared_reservation_ends_for_both_while_their_clusters_stay(shared, acorn, birch):
+    body = {"reason": "Their contract.", "region": "pretend", "together_with": [str(birch.pk)]}
+    act("organization_reserve_region", acorn, **body)
+
+    token_client(sign_in("fleet"), "fleet").post(
+        f"/api/v1/operator/organizations/{acorn.pk}/end-reservation", body, format="json"
+    )
+
+    assert Region.objects.get(pk="pretend").reserved_for == []
+
+
+def test_a_region_is_not_shared_with_an_unknown_organization(other, acorn):
+    with pytest.raises(InvalidSpec, match="No organization has the ID “Birch”"):
+        act("organization_reserve_region", acorn, region="other", together_with=["Birch"])
