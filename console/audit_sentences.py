@@ -172,6 +172,8 @@ SENTENCES: dict[str, str] = {
     "operator.installation.acknowledged": "Acknowledged a stale database",
     "operator.invoice.credited": "Issued a credit note",
     "operator.invoice.redrafted": "Computed a draft invoice again",
+    "operator.invoice.reissued": "Issued an invoice again",
+    "operator.invoice.resent": "Mailed an invoice again",
     "operator.invoice.review_extended": "Extended the review of a draft invoice",
     "operator.leftover.adopted": "Adopted an orphan as a cluster",
     "operator.leftover.removal_requested": "Asked to delete an orphan",

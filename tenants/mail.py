@@ -23,6 +23,7 @@ from django.template.loader import render_to_string
 from django.urls import reverse
 from django.utils.encoding import force_bytes
 
+from common.errors import ControlPlaneError
 from tenants import tokens
 from tenants.db_time import database_now
 from tenants.models import Departure, MailKind, OutgoingMail
@@ -39,8 +40,11 @@ RETRY_FACTOR = 4
 # Lets the on-commit task run first. Polling only picks up mails that the task missed.
 POLL_GRACE = timedelta(seconds=5)
 # These go to thousands at once, so they have their own sender and delay no other mail. The most urgent kind is first.
-BULK_KINDS = (MailKind.SERVICE_NOTICE, MailKind.PRICES_RAISED, MailKind.INVOICE_HELD)
-_BULK_BATCH = 100
+BULK_KINDS = (MailKind.SERVICE_NOTICE, MailKind.PRICES_RAISED, MailKind.INVOICE_HELD, MailKind.INVOICE_ISSUED)
+# An attachment takes seconds to make, and a more urgent kind waits for the end of the batch.
+_BULK_BATCH = 10
+# After these attempts, which take about four minutes, a mail goes without the file that could not be made.
+_ATTEMPTS_WITH_FILE = 4
 
 # Many servers reject the client only at the recipient step, when they are shutting down or require a login.
 _CLIENT_REJECTED_CODES = frozenset({421, 454, 530, 534, 535, 538})
@@ -66,6 +70,10 @@ class DeliveryResult(Enum):
     SERVER_UNAVAILABLE = auto()  # also a rejected login or sender, since the next mail would fail too
 
 
+# Makes a file's name, content and media type. It may raise `ControlPlaneError`.
+AttachmentWriter = Callable[[], tuple[str, bytes, str]]
+
+
 @dataclass(frozen=True, slots=True)
 class RenderedMail:
     """A mail that is ready to send."""
@@ -73,6 +81,7 @@ class RenderedMail:
     address: str
     subject: str
     body: str
+    write_attachment: AttachmentWriter | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +91,7 @@ class MailTopic:
     name: str
     path: str
     details: Mapping[str, object] = field(default_factory=dict)
+    write_attachment: AttachmentWriter | None = None
 
 
 # Higher layers add their kinds at startup. A function returns None if the mail is obsolete.
@@ -120,7 +130,7 @@ def has_due_bulk() -> bool:
 
 def deliver_bulk() -> None:
     """Send mails of the `BULK_KINDS` until none is due, or the server fails. Calls the mail server."""
-    due = OutgoingMail.objects.filter(due_at__lte=Now()).order_by("due_at").values_list("pk", flat=True)
+    due = OutgoingMail.objects.filter(due_at__lte=Now()).order_by("due_at", "subject_id").values_list("pk", flat=True)
     while batch := next(filter(None, (due.filter(kind=kind)[:_BULK_BATCH] for kind in BULK_KINDS)), None):
         for mail_id in batch:
             if _attempt(mail_id) is DeliveryResult.SERVER_UNAVAILABLE:
@@ -161,7 +171,9 @@ def render(row: OutgoingMail) -> RenderedMail | None:
     }
     text = render_to_string(f"tenants/mail/{row.kind}.txt", context)
     subject, _, body = text.partition("\n")
-    return RenderedMail(row.address, subject.removeprefix("Subject: "), body.lstrip("\n"))
+    return RenderedMail(
+        row.address, subject.removeprefix("Subject: "), body.lstrip("\n"), topic.write_attachment if topic else None
+    )
 
 
 def _attempt(mail_id: UUID) -> DeliveryResult:
@@ -219,6 +231,14 @@ def _send(rendered: RenderedMail, row: OutgoingMail) -> DeliveryResult:
         log.warning("mail %s (%s): given up, because its address is not valid in SMTP", row.pk, row.kind)
         return DeliveryResult.REFUSED
     message = EmailMessage(rendered.subject, rendered.body, settings.DEFAULT_FROM_EMAIL, [rendered.address])
+    if rendered.write_attachment:
+        try:
+            message.attach(*rendered.write_attachment())
+        except ControlPlaneError as error:
+            log.warning("mail %s (%s): its file cannot be made: %s", row.pk, row.kind, error.internal or error.code)
+            if row.attempts + 1 < _ATTEMPTS_WITH_FILE:
+                return DeliveryResult.DEFERRED
+            message.body = f"{rendered.body}\nThe file could not be attached. Ask the sender of this mail for it.\n"
     try:
         with get_connection() as server:  # `message.send` alone leaves the socket open after a refused login
             server.send_messages([message])

@@ -29,7 +29,7 @@ from tenants.admin.impact import Impact, on_everyone
 from tenants.db_time import database_now
 from tenants.models import Organization
 
-_FINAL_STAYS = "Final invoices keep their rate. To correct one, credit it and charge its net amount as an adjustment."
+_FINAL_STAYS = "Final invoices keep their rate. To correct one, issue it again."
 _PARTY = ("legal_name", "street", "postcode", "city", "country", "vat_id", "email")
 
 
@@ -184,7 +184,8 @@ class AccountForm(PartyForm):
     )
 
     def check(self) -> None:
-        """Refuse a currency without prices, or without agreement."""
+        """Refuse too many addresses, and a currency without prices or without agreement."""
+        self.cleaned_data["cc_emails"] = accounts.clean_cc_emails(self.cleaned_data["cc_emails"])
         if "currency" in self.changed_data:
             organization = self.value_of("organization")
             accounts.check_currency(
@@ -202,7 +203,17 @@ class BillingAccountAdmin(VatCheckAdmin):
     list_select_related = ("organization",)
     search_fields = ("organization__name", "legal_name", "vat_id")
     autocomplete_fields = ("organization",)
-    fields = ("organization", "currency", "is_agreed", "currency_this_month", *_PARTY, "reference", "vat_check")
+    fields = (
+        "organization",
+        "currency",
+        "is_agreed",
+        "currency_this_month",
+        "due_days",
+        *_PARTY,
+        "cc_emails",
+        "reference",
+        "vat_check",
+    )
     form = AccountForm
     may_add = may_change = True
 

@@ -16,6 +16,8 @@ from django.urls import URLPattern, path, reverse
 from django.utils.html import format_html_join
 
 from billing.admin.vat_checks import describe_evidence
+from billing.documents.einvoice import explain_missing_xml, write_xml
+from billing.documents.pdf import write_pdf
 from billing.documents.wording import describe_rule
 from billing.enums import Meter
 from billing.models import BillingAccount, Invoice, InvoiceLine, Seller
@@ -25,7 +27,9 @@ from billing.pricing.exchange import choose_tax_currency
 from billing.pricing.holds import HoldReason
 from billing.pricing.money import format_money
 from billing.selectors.holds import IS_HELD
+from billing.selectors.recipients import list_recipients
 from billing.services.invoicing import corrections
+from billing.services.invoicing.reissue import reissue_invoice, resend_invoice
 from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import link, list_of, page_of
@@ -44,6 +48,18 @@ class CreditNoteForm(forms.Form):
 
     amount = forms.CharField(required=False, help_text="Without tax. Leave it empty to credit all that is left.")
     reason = forms.CharField(max_length=MAX_REASON_LENGTH, help_text="The credit note shows this text.")
+
+
+class ReissueForm(forms.Form):
+    """Asks why an invoice is replaced."""
+
+    reason = forms.CharField(max_length=MAX_REASON_LENGTH, help_text="The credit note shows this text.")
+    keeps_credits = forms.BooleanField(
+        label="Keep partial credits",
+        required=False,
+        initial=True,
+        help_text="Credit notes before the one that cancels the invoice reduce the new invoice too.",
+    )
 
 
 class WaiverForm(forms.Form):
@@ -105,7 +121,7 @@ class InvoiceAdmin(OperatorAdmin):
         """Return the fields that mean something in the invoice's state."""
         dates = ("issued_on", "due_on", "related") if obj and obj.is_final else ("review_until",)
         checks = ("held_because",) if obj and obj.holds else ("vat_check",) if obj and obj.vat_evidence else ()
-        return ("organization", "billed_to", "period", *dates, "amount", "of_which_tax", *checks, "next_steps")
+        return ("organization", "billed_to", "period", *dates, "amount", "of_which_tax", *checks, "files", "next_steps")
 
     def get_urls(self) -> list[URLPattern]:
         """Add the actions' URLs ahead of Django's catch-all object URL."""
@@ -115,6 +131,10 @@ class InvoiceAdmin(OperatorAdmin):
             "finalize": self.finalize,
             "credit": self.credit,
             "waive": self.waive,
+            "reissue": self.reissue,
+            "resend": self.resend,
+            "pdf": self.download_pdf,
+            "xml": self.download_xml,
         }
         actions = [
             path(f"<uuid:object_id>/{name}/", self.admin_site.admin_view(view), name=f"billing_invoice_{name}")
@@ -159,17 +179,26 @@ class InvoiceAdmin(OperatorAdmin):
 
     @admin.display
     def related(self, invoice: Invoice) -> str:
-        """Link an invoice to its credit notes, and a credit note to its invoice."""
-        rows = [invoice.credits] if invoice.credits else invoice.credit_notes.order_by("number")
+        """Link to the invoice that this document corrects, and to the documents that correct it."""
+        later = [*invoice.credit_notes.order_by("number"), *invoice.replacements.all()]
+        rows = filter(None, [invoice.credits, invoice.replaces, *later])
         return format_html_join(", ", "{}", ((link(page_of(row), row),) for row in rows)) or "-"
+
+    @admin.display
+    def files(self, invoice: Invoice) -> str:
+        """Link to the same files as the buyer gets."""
+        names = ["pdf"] if explain_missing_xml(invoice) else ["pdf", "xml"]
+        urls = {name.upper(): reverse(f"admin:billing_invoice_{name}", args=[invoice.pk]) for name in names}
+        return format_html_join(" · ", "{}", ((link(url, f"Download {name}"),) for name, url in urls.items()))
 
     @admin.display(description="actions")
     def next_steps(self, invoice: Invoice) -> str:
         """Link to what an operator can do now."""
-        if invoice.credits_id:
-            return "-"
+        if invoice.credits_id or invoice.replacements.exists():
+            return link(reverse("admin:billing_invoice_resend", args=[invoice.pk]), "Mail again")
+        when_final = {"credit": "Issue a credit note", "reissue": "Issue again", "resend": "Mail again"}
         in_review = {"redraft": "Compute again", "extend": "Extend the review", "finalize": "Finalize now"}
-        actions = {"credit": "Issue a credit note"} if invoice.is_final else in_review
+        actions = when_final if invoice.is_final else in_review
         if invoice.holds:
             actions["waive"] = "Waive the charges"
         urls = {text: reverse(f"admin:billing_invoice_{name}", args=[invoice.pk]) for name, text in actions.items()}
@@ -226,6 +255,41 @@ class InvoiceAdmin(OperatorAdmin):
             explanation="Use this if nobody will complete the draft. It is credited in full, and becomes final.",
             success="The charges were waived.",
             form_class=WaiverForm,
+        )
+
+    def download_pdf(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Return the seller's copy."""
+        return write_pdf(get_object_or_404(Invoice, pk=object_id)).to_response()
+
+    def download_xml(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Return the seller's copy of the XML."""
+        return write_xml(get_object_or_404(Invoice, pk=object_id)).to_response()
+
+    def reissue(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Replace a final invoice."""
+        return self.confirm(
+            request,
+            get_object_or_404(Invoice, pk=object_id),
+            _bind(reissue_invoice, request, object_id),
+            title="Issue the invoice again",
+            explanation=(
+                "What is left of this invoice is credited. A new invoice gets its lines and its payments, with today’s "
+                "billing details and a new due date. Both documents are final at once, and are mailed."
+            ),
+            success="The invoice was issued again.",
+            form_class=ReissueForm,
+        )
+
+    def resend(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Mail a final document again."""
+        invoice = get_object_or_404(Invoice, pk=object_id)
+        return self.confirm(
+            request,
+            invoice,
+            partial(resend_invoice, actor=operator_of(request), invoice_id=object_id),
+            title="Mail the document again",
+            explanation=f"It goes unchanged to: {', '.join(list_recipients(invoice.organization_id)) or 'nobody'}.",
+            success="The mail is queued.",
         )
 
     def credit(self, request: HttpRequest, object_id: UUID) -> HttpResponse:

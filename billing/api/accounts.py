@@ -10,7 +10,7 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from billing.selectors.accounts import get_account
-from billing.services.accounts import DETAILS, change_details
+from billing.services.accounts import DETAILS, MAX_CC_EMAILS, change_details
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.response_schema import ResponseSchema
@@ -27,6 +27,10 @@ class BillingAccountShape(ResponseSchema):
     country = serializers.CharField(source="row.country", help_text="An ISO 3166 code.")
     vat_id = serializers.CharField(source="row.vat_id")
     email = serializers.CharField(source="row.email")
+    cc_emails = serializers.ListField(
+        source="row.cc_emails", child=serializers.CharField(), help_text="Further addresses that get the invoices."
+    )
+    due_days = serializers.IntegerField(help_text="The term of payment, which only an operator can change.")
     reference = serializers.CharField(source="row.reference", help_text="A cost centre or a purchase order.")
     currency = serializers.CharField(help_text="The ISO 4217 code of this month's currency.")
     next_currency = serializers.CharField(help_text="Next month's. It differs after an operator has changed it.")
@@ -44,8 +48,12 @@ class BillingAccountBody(StrictSerializer):
     """The billing details to change. An empty text removes one."""
 
     def get_fields(self) -> dict[str, Any]:
-        """Return a text field for each detail. The service validates them."""
-        return {name: serializers.CharField(required=False, allow_blank=True, max_length=1000) for name in DETAILS}
+        """Return a field for each detail. The service validates them."""
+        texts = {name: serializers.CharField(required=False, allow_blank=True, max_length=1000) for name in DETAILS}
+        cc_emails = serializers.ListField(
+            child=serializers.CharField(max_length=254), required=False, max_length=MAX_CC_EMAILS
+        )
+        return {**texts, "cc_emails": cc_emails}
 
 
 class AccountView(StrictView):

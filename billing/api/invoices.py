@@ -49,6 +49,9 @@ class InvoiceShape(ResponseSchema):
     issued_on = serializers.DateField(allow_null=True)
     due_on = serializers.DateField(allow_null=True)
     credited_invoice_id = serializers.UUIDField(source="credits_id", allow_null=True)
+    replaced_invoice_id = serializers.UUIDField(
+        source="replaces_id", allow_null=True, help_text="The credited invoice that this one issues again."
+    )
     currency = serializers.CharField()
     net = serializers.IntegerField()
     tax_category = serializers.CharField(help_text="The code of EN 16931, such as `S` or `AE`.")

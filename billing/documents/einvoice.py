@@ -81,6 +81,7 @@ def _describe_invoice(invoice: Invoice) -> _Terms:
         "BT-112": total,
         "BT-115": total,
         **_describe_conversion(invoice),
+        **_describe_preceding(invoice),
         **_describe_payment(invoice, seller),
     }
 
@@ -93,6 +94,11 @@ def _describe_conversion(invoice: Invoice) -> _Terms:
     if count_decimals(tax.currency) <= _MAX_DECIMALS:
         terms |= {"BT-6": tax.currency, "BT-111": f"{to_decimal(tax.amount, tax.currency):f}"}
     return terms
+
+
+def _describe_preceding(invoice: Invoice) -> _Terms:
+    preceding = invoice.credits or invoice.replaces
+    return {"BG-3": [{"BT-25": preceding.number, "BT-26": preceding.issued_on}]} if preceding else {}
 
 
 def _describe_party(party: Party, other: Party, category: TaxCategory) -> _Terms:
@@ -125,8 +131,7 @@ def _identify_seller(seller: Party, category: TaxCategory) -> _Terms:
 
 def _describe_payment(invoice: Invoice, seller: Party) -> _Terms:
     if credited := invoice.credits:
-        preceding = {"BT-25": credited.number, "BT-26": credited.issued_on}
-        return {"BG-3": [preceding], "BT-20": f"This credit note reduces invoice {credited.number}."}
+        return {"BT-20": f"This credit note reduces invoice {credited.number}."}
     if allocation := describe_allocation(invoice):
         return {"BT-20": allocation}
     terms = describe_payment_terms(invoice)

@@ -66,6 +66,7 @@ def _describe_month(month: ExportedMonth) -> _Cells:
 
 def _complete_total(document: Invoice, month: ExportedMonth) -> Iterator[_Cells]:
     """Yield what the month's lines lack of a document's total: FOCUS requires that sum for each `InvoiceId`."""
+    is_correction = document.credits_id or document.replaces_id
 
     def describe(category: str, detail: str, description: str, amount: int) -> _Cells:
         return {
@@ -75,19 +76,20 @@ def _complete_total(document: Invoice, month: ExportedMonth) -> Iterator[_Cells]
             "InvoiceDetailId": detail if document.is_final else "",
             **dict.fromkeys(_SELLER_COLUMNS, document.seller["name"]),
             "ChargeCategory": category,
-            "ChargeClass": "Correction" if document.credits_id else "",
-            "ChargeFrequency": "One-Time" if document.credits_id else "Recurring",
+            "ChargeClass": "Correction" if is_correction else "",
+            "ChargeFrequency": "One-Time" if is_correction else "Recurring",
             "ChargeDescription": description,
             "ChargePeriodStart": _format_time(document.period.since),
             "ChargePeriodEnd": _format_time(document.period.until),
             **dict.fromkeys(_COST_COLUMNS, to_decimal(amount, document.currency)),
         }
 
-    if document.credits_id:
+    if is_correction:
+        category, sign = ("Credit", -1) if document.credits_id else ("Adjustment", 1)
         for line in document.lines.all():
-            yield describe("Credit", str(line.position), line.description, -line.amount)
+            yield describe(category, str(line.position), line.description, sign * line.amount)
         if document.tax:
-            yield describe("Tax", "tax", str(document.tax_rule), -document.tax)
+            yield describe("Tax", "tax", str(document.tax_rule), sign * document.tax)
     elif document.tax:
         # FOCUS derives each cost of a tax from the same cost of the taxed rows.
         listed = sum(Decimal(_describe_row(row, month)["ListCost"]) for row in month.list_rows())

@@ -37,6 +37,15 @@ def describe_allocation(invoice: Invoice) -> str:
     return "This invoice is allocated to your cost centre. There is nothing to pay." if is_allocated else ""
 
 
+def describe_replacement(invoice: Invoice) -> str:
+    """Say which invoice this one replaces, or nothing."""
+    if invoice.replaces is None:
+        return ""
+    return (
+        f"This invoice replaces {invoice.replaces}, which is credited. What you have paid for it counts for this one."
+    )
+
+
 def describe_payment_terms(invoice: Invoice) -> str:
     """Return how to pay by transfer, or nothing. The words must stay true however the invoice is settled later."""
     if not (invoice.due_on and invoice.total and invoice.seller["iban"]):

@@ -37,6 +37,8 @@ class PriceList:
     monthly_fee: int = 0
     commitment: int = 0
     discount_percent: int = 0
+    # The plan's book, if this one is only a discount on it.
+    inherited_id: UUID | None = None
 
     def find_tiers(self, meter: Meter, size: str) -> tuple[Tier, ...]:
         """Return the tiers that apply. What has no price is free."""

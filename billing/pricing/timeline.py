@@ -11,6 +11,8 @@ from billing.pricing.periods import Period
 from billing.pricing.rating import PriceList, RedeemedCoupon, Terms
 
 NEVER = datetime.max.replace(microsecond=0, tzinfo=UTC)
+# An invoice's line stores the title.
+_MAX_TITLE_LENGTH = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +32,7 @@ class BookSpan:
     prices: PriceList
     since: datetime
     until: datetime
+    inherits_prices: bool = False
 
 
 # By plan, the highest version first.
@@ -73,7 +76,7 @@ class Timeline:
 
     def _find_terms(self, since: datetime, until: datetime) -> Terms:
         plan = next(plan for plan in self.plans if since < plan.until)
-        prices = _find_prices(self.own_books, plan, since) or _find_prices(self.plan_books, plan, since)
+        prices = _choose_prices(_find_book(self.own_books, plan, since), _find_book(self.plan_books, plan, since))
         if since >= self.closes_at:
             prices = None  # also for storage that a region or a lock keeps for longer
         if prices and since < self.created_at:
@@ -83,7 +86,22 @@ class Timeline:
         return Terms(since, until, plan.name, prices, trial_until, coupon)
 
 
-def _find_prices(books: Books, plan: PlanSpan, moment: datetime) -> PriceList | None:
-    """Return the prices of the highest version that has begun. When that one ends, no earlier one returns."""
+def _choose_prices(own: BookSpan | None, of_plan: BookSpan | None) -> PriceList | None:
+    """An organization's book replaces its plan's, unless it is only a discount on that."""
+    if own and of_plan and own.inherits_prices:
+        return replace(
+            own.prices,
+            title=f"{own.prices.title}, on {of_plan.prices.title}"[:_MAX_TITLE_LENGTH],
+            tiers=of_plan.prices.tiers,
+            monthly_fee=of_plan.prices.monthly_fee,
+            commitment=own.prices.commitment or of_plan.prices.commitment,
+            inherited_id=of_plan.prices.id,
+        )
+    book = own or of_plan
+    return book.prices if book else None
+
+
+def _find_book(books: Books, plan: PlanSpan, moment: datetime) -> BookSpan | None:
+    """Return the highest version that has begun. When that one ends, no earlier one returns."""
     book = next((book for book in books.get(plan.slug, ()) if book.since <= moment), None)
-    return book.prices if book and moment < book.until else None
+    return book if book and moment < book.until else None

@@ -37,6 +37,11 @@ class AccountDetail:
     needs_address: bool
 
     @property
+    def due_days(self) -> int:
+        """The days from an invoice's issue to its due date."""
+        return settings.BILLING_DUE_DAYS if self.row.due_days is None else self.row.due_days
+
+    @property
     def vat_id_status(self) -> str:
         """What the last check found, or "" if the tax does not depend on the VAT ID."""
         return self.row.vat_id_status if self.tax.category is TaxCategory.REVERSE_CHARGE else ""
@@ -75,6 +80,14 @@ def choose_currencies(
     """Like `load_currencies`, from the rows of `query_accounts`."""
     chosen = {row.organization_id: row.currency_in(period or Period.at(row.now)) for row in accounts}
     return dict.fromkeys(organization_ids, settings.BILLING_CURRENCY) | chosen
+
+
+def load_due_days(organization_ids: Collection[UUID]) -> dict[UUID, int]:
+    """Return each organization's term of payment. One query."""
+    agreed = BillingAccount.objects.filter(organization__in=organization_ids).values_list("organization", "due_days")
+    return dict.fromkeys(organization_ids, settings.BILLING_DUE_DAYS) | {
+        key: days for key, days in agreed if days is not None
+    }
 
 
 def load_seller() -> Party:

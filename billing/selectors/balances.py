@@ -32,3 +32,8 @@ def _sum(rows: QuerySet[Any], amount: Any) -> Coalesce:
 def query_unpaid() -> QuerySet[Any]:
     """Return the invoices of `query_balances` for which the buyer still owes something."""
     return query_balances().filter(balance__gt=0)
+
+
+def query_current(invoice: Invoice) -> QuerySet[Any]:
+    """Return the one row of `query_balances` that takes this invoice's payments: itself, or its last replacement."""
+    return query_balances().filter(organization=invoice.organization_id, month=invoice.month, replacements=None)

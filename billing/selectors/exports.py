@@ -23,7 +23,7 @@ def export_month(actor: Actor, month: str = "", *, with_tags: bool = False, as_i
     actor.require(Permission.BILLING_READ)
     organization_id, now = actor.organization, database_now().replace(microsecond=0)
     period = Period.parse(month) if month else Period.at(now)
-    billed = load_months([organization_id], period, now=now)[organization_id]
+    billed = load_months([organization_id], period, now=now, as_first_issued=as_invoiced)[organization_id]
     invoice = billed.invoice
     return ExportedMonth(
         organization_id=organization_id,
@@ -35,7 +35,7 @@ def export_month(actor: Actor, month: str = "", *, with_tags: bool = False, as_i
         invoice_number=invoice.number if invoice else "",
         lines=billed.lines,
         tags=billed.tags if with_tags else None,
-        documents=[*filter(None, [invoice]), *_list_credit_notes(organization_id, period)] if as_invoiced else (),
+        documents=[*filter(None, [invoice]), *_list_corrections(organization_id, period)] if as_invoiced else (),
         times_in_use=_load_times_in_use(organization_id, period),
     )
 
@@ -55,9 +55,11 @@ def _load_times_in_use(organization_id: UUID, period: Period) -> dict[str, list[
     return times
 
 
-def _list_credit_notes(organization_id: UUID, period: Period) -> list[Invoice]:
-    """A credit note counts in the month of its issue, because FinOps tools do not load a closed month again."""
+def _list_corrections(organization_id: UUID, period: Period) -> list[Invoice]:
+    """Credit notes and replacements count in their month of issue, because FinOps tools load no closed month again."""
     notes = Invoice.objects.for_organization(organization_id).filter(
-        kind=InvoiceKind.CREDIT_NOTE, issued_on__gte=period.month, issued_on__lt=period.next.month
+        Q(kind=InvoiceKind.CREDIT_NOTE) | Q(replaces__isnull=False),
+        issued_on__gte=period.month,
+        issued_on__lt=period.next.month,
     )
     return list(notes.order_by("number").prefetch_related("lines"))

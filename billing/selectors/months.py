@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
-from django.db.models import JSONField
+from django.db.models import JSONField, Q
 from django.db.models.expressions import RawSQL
 
 from billing.enums import InvoiceKind
@@ -47,13 +47,18 @@ def load_months(
     *,
     now: datetime,
     known: Mapping[UUID, MonthlyStatement] | None = None,
+    as_first_issued: bool = False,
 ) -> dict[UUID, BilledMonth]:
     """Return these organizations' months. The number of queries does not depend on theirs.
 
-    A caller that has all their statements already passes them as `known`.
+    A caller that has all their statements already passes them as `known`. An invoice that was issued again gives way
+    to its last replacement, unless `as_first_issued` is set.
     """
     invoices = Invoice.objects.filter(
-        organization_id__in=organization_ids, month=period.month, kind=InvoiceKind.INVOICE
+        Q(replaces=None) if as_first_issued else Q(replacements=None),
+        organization_id__in=organization_ids,
+        month=period.month,
+        kind=InvoiceKind.INVOICE,
     )
     months = {
         invoice.organization_id: BilledMonth(invoice.currency, list(invoice.lines.all()), invoice.tags or {}, invoice)

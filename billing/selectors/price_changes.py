@@ -40,7 +40,11 @@ def _load_price_changes(organization_ids: Collection[UUID], at: datetime) -> dic
     currencies = load_currencies(organization_ids, Period.at(at))
     before, after = load_prices(currencies, at - _SECOND), load_prices(currencies, at)
     changes = {key: PriceChange(before[key], after[key], currency) for key, currency in currencies.items()}
-    return {key: change for key, change in changes.items() if change.before.id != change.after.id}
+    return {key: change for key, change in changes.items() if _books_of(change.before) != _books_of(change.after)}
+
+
+def _books_of(prices: PriceList) -> tuple[UUID, UUID | None]:
+    return prices.id, prices.inherited_id
 
 
 def load_changes_by_book(book: PriceBook) -> dict[UUID, PriceChange]:
@@ -48,7 +52,7 @@ def load_changes_by_book(book: PriceBook) -> dict[UUID, PriceChange]:
     assert book.valid_from is not None
     on_plan = query_organizations_on(book.plan_id).values_list("pk", flat=True)
     changes = _load_price_changes([book.organization_id] if book.organization_id else list(on_plan), book.valid_from)
-    return {key: change for key, change in changes.items() if change.after.id == book.pk}
+    return {key: change for key, change in changes.items() if book.pk in _books_of(change.after)}
 
 
 def list_increases(organization_id: UUID, since: datetime) -> list[tuple[datetime, PriceChange]]:

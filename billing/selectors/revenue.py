@@ -51,7 +51,7 @@ def sum_revenue(period: Period, now: datetime) -> dict[str, RegionRevenue]:
 
 
 def _sum_credit_notes(period: Period) -> dict[UUID, int]:
-    notes = Invoice.objects.filter(kind=InvoiceKind.CREDIT_NOTE, month=period.month)
+    notes = Invoice.objects.filter(kind=InvoiceKind.CREDIT_NOTE, month=period.month, credits__replacements=None)
     return dict(notes.values_list("organization_id").annotate(Sum("net")))
 
 

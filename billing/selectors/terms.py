@@ -93,7 +93,12 @@ def _group_books(
     books: dict[tuple[UUID | None, str], dict[str, list[BookSpan]]] = defaultdict(dict)
     for row in rows:
         set_prefetched(row, "prices", by_book[row.pk])
-        span = BookSpan(read_book(row), _to_second(row.valid_from or NEVER), _to_second(row.valid_until or NEVER))
+        span = BookSpan(
+            read_book(row),
+            _to_second(row.valid_from or NEVER),
+            _to_second(row.valid_until or NEVER),
+            row.inherits_prices,
+        )
         books[row.organization_id, row.currency].setdefault(row.plan_id, []).append(span)
     return books
 

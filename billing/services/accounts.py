@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import datetime
+from typing import Any
 from uuid import UUID
 
 from django.conf import settings
 from django.core.exceptions import ValidationError
+from django.core.validators import validate_email
 from django.db import transaction
 from django.db.models import Q
 
 from billing.entitlements import plan_of
 from billing.models import Adjustment, BillingAccount, Plan, PriceBook, Resource
 from billing.plans import PlanTerms
-from billing.pricing.parties import clean_details
+from billing.pricing.parties import clean_details, drop_repeated_addresses
 from billing.pricing.periods import Period
 from billing.selectors.accounts import find_account
 from common.errors import InvalidRequest
@@ -24,17 +26,19 @@ from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
 DETAILS = ("legal_name", "street", "postcode", "city", "country", "vat_id", "email", "reference")
+MAX_CC_EMAILS = 5
 
 
 @transaction.atomic
-def change_details(*, actor: Actor, details: Mapping[str, str]) -> BillingAccount:
-    """Change some of the `DETAILS`. Final invoices keep theirs. Raises `InvalidRequest`, `NotPermitted`."""
+def change_details(*, actor: Actor, details: Mapping[str, Any]) -> BillingAccount:
+    """Change `DETAILS` or `cc_emails`. Final invoices keep theirs. Raises `InvalidRequest`, `NotPermitted`."""
     actor.require(Permission.BILLING_WRITE)
     lock_organization(actor.organization)
     account = find_account(actor.organization)
-    before = {field: getattr(account, field) for field in DETAILS}
-    after = clean_details({field: details.get(field, before[field]) for field in DETAILS})
-    if changes := {field: (before[field], after[field]) for field in DETAILS if after[field] != before[field]}:
+    before = {field: getattr(account, field) for field in (*DETAILS, "cc_emails")}
+    after: dict[str, Any] = clean_details({field: details.get(field, before[field]) for field in DETAILS})
+    after["cc_emails"] = clean_cc_emails(details.get("cc_emails", account.cc_emails))
+    if changes := {field: (before[field], after[field]) for field in before if after[field] != before[field]}:
         for field in changes:
             _set_field(account, field, after[field])
         account.save(update_fields=None if account._state.adding else list(changes))
@@ -42,7 +46,20 @@ def change_details(*, actor: Actor, details: Mapping[str, str]) -> BillingAccoun
     return account
 
 
-def _set_field(account: BillingAccount, field: str, value: str) -> None:
+def clean_cc_emails(typed: Sequence[str]) -> list[str]:
+    """Return the further addresses for invoices, each of them once. Raises `InvalidRequest`."""
+    addresses = drop_repeated_addresses(address.strip() for address in typed)
+    if len(addresses) > MAX_CC_EMAILS:
+        raise InvalidRequest(f"Enter at most {MAX_CC_EMAILS} further addresses, or a mailing list.", field="cc_emails")
+    for address in addresses:
+        try:
+            validate_email(address)
+        except ValidationError:
+            raise InvalidRequest(f"“{address[:100]}” is not an e-mail address.", field="cc_emails") from None
+    return addresses
+
+
+def _set_field(account: BillingAccount, field: str, value: object) -> None:
     setattr(account, field, value)
     try:
         account.clean_fields(exclude={other.name for other in account._meta.fields} - {field})

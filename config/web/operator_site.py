@@ -46,12 +46,14 @@ class OperatorSite(AdminSite):
 
     def get_urls(self) -> list[URLPattern | URLResolver]:
         """Add the pages that belong to no model."""
+        from billing.admin import journal  # noqa: PLC0415 - as above
         from provisioning.admin import actions  # noqa: PLC0415 - as above
 
         return [
             path("revenue/", self.admin_view(self.revenue), name="revenue"),
             path("busiest/", self.admin_view(self.busiest), name="busiest"),
             path("upgrades/", self.admin_view(self.upgrades), name="upgrades"),
+            *journal.list_urls(self),
             *actions.list_urls(self),
             *super().get_urls(),
         ]

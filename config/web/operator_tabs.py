@@ -40,6 +40,7 @@ TABS = {
     ),
     "Billing": (
         "revenue",
+        "journal",
         "billing.Invoice",
         "billing.Receivable",
         "billing.Payment",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import partial
 
 from django import forms
@@ -12,7 +13,7 @@ from django.views.decorators.http import require_http_methods
 
 from billing.pricing.parties import list_countries
 from billing.selectors.accounts import get_account
-from billing.services.accounts import DETAILS, change_details
+from billing.services.accounts import DETAILS, MAX_CC_EMAILS, change_details
 from console.views.common import call_service, organization_page, status_of
 from tenants.actor import Actor
 
@@ -32,9 +33,16 @@ class DetailsForm(forms.Form):
     country = forms.ChoiceField(required=False, choices=lambda: [("", "Not stated"), *list_countries().items()])
     vat_id = _text_field("VAT ID", "off", "In the EU, it decides whether you are invoiced as a business.")
     email = _text_field(
-        "E-mail address", "email", "Invoices are announced here. If empty, the owner and billing members get the mails."
+        "E-mail address", "email", "Invoices go here as PDF. If empty, the owner and billing members get a link."
+    )
+    cc_emails = _text_field(
+        "Further e-mail addresses", "off", f"Up to {MAX_CC_EMAILS}, separated by commas. They get the PDF too."
     )
     reference = _text_field("Reference", "off", "A cost centre or a purchase order. Every invoice shows it.")
+
+    def clean_cc_emails(self) -> list[str]:
+        """Split the addresses, also as mail programs separate them."""
+        return re.findall(r"[^\s,;]+", self.cleaned_data["cc_emails"])
 
 
 @require_http_methods(["GET", "POST"])
@@ -42,7 +50,8 @@ class DetailsForm(forms.Form):
 def billing_details(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Show the billing details. On POST, change them."""
     account = get_account(actor)
-    form = DetailsForm(request.POST or None, initial={field: getattr(account.row, field) for field in DETAILS})
+    stored = {field: getattr(account.row, field) for field in DETAILS}
+    form = DetailsForm(request.POST or None, initial=stored | {"cc_emails": ", ".join(account.row.cc_emails)})
     if form.is_valid():
         change = partial(change_details, actor=actor, details=form.cleaned_data)
         if call_service(form, change) is not None:

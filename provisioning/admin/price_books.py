@@ -109,6 +109,8 @@ class PriceBookAdmin(OperatorAdmin):
     @admin.display(description="prices")
     def price_list(self, book: PriceBook) -> SafeString:
         """Return the prices as organizations read them."""
+        if book.inherits_prices:
+            return format_html("The fee and the prices of the plan {}, also after they change.", book.plan)
         rules = ((rule.title, rule.text) for rule in describe_prices(read_book(book), book.currency))
         rows = format_html_join("", '<tr><th scope="row">{}</th><td>{}</td></tr>', rules)
         return format_html("<table>{}</table>", rows)
@@ -156,6 +158,8 @@ def _impact_of_publication(book: PriceBook) -> Impact:
         "Nobody can change or delete it afterwards. What has no price is free.",
         f"At this month’s pace, these organizations together pay {total}, before trials and coupons.",
     ]
+    if price_books.is_only_discount(book):
+        notes.append("This book is only a discount. It inherits the plan’s fee and prices, also after they change.")
     if any(not it.is_cancelled for it in announcements):
         notes.append("This raises prices. The organizations get a mail now, and a notification.")
     notes.extend(
@@ -164,7 +168,8 @@ def _impact_of_publication(book: PriceBook) -> Impact:
     )
     start = format_minute(book.valid_from) if book.valid_from else "now"
     end = f" until {format_minute(book.valid_until)}" if book.valid_until else ""
-    change = next(iter(changes.values()), None) or _compare_with_latest(book)
+    # An organization with a discount of its own would hide a change of the plan's discount.
+    change = next((it for it in changes.values() if it.after.id == book.pk), None) or _compare_with_latest(book)
     return Impact(
         Organization.objects.filter(pk__in=changes),
         notes,

@@ -6,9 +6,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from django.db.models import OuterRef, QuerySet, Subquery
+from django.db.models import OuterRef, Prefetch, QuerySet, Subquery, prefetch_related_objects
 
-from billing.models import Invoice
+from billing.models import Invoice, Payment
 from billing.selectors.payments import load_payment_states
 from common.errors import InvalidRequest, NotFound
 from provisioning.models import Announcement, Cluster, FleetUpgrade, Operation, Region, SelfTest, WaveMember
@@ -70,6 +70,7 @@ def _add_self_tests(rows: Sequence[Any]) -> None:
 
 
 def _add_payment_states(rows: Sequence[Any]) -> None:
+    prefetch_related_objects(rows, Prefetch("payments", Payment.objects.order_by("created_at", "pk")))
     states = load_payment_states(rows)
     for row in rows:
         row.payment_state = states[row.pk]

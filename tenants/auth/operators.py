@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import cast
 
+from django.contrib.auth import get_user
 from django.http import HttpRequest
 from rest_framework.authentication import BaseAuthentication
 from rest_framework.exceptions import AuthenticationFailed
@@ -46,6 +48,20 @@ def operator_of(request: HttpRequest, user: User | None = None) -> Actor:
     return replace(actor_for(request, user), kind=PrincipalKind.OPERATOR, operator_roles=user.roles_in_force)
 
 
+def downloading_operator_of(request: HttpRequest) -> Actor:
+    """Like `operator_of`, for a download that must end with the operator's session or roles."""
+
+    def reload() -> Actor:
+        fresh = HttpRequest()
+        fresh.session = type(request.session)(request.session.session_key)
+        user = get_user(fresh)
+        if not isinstance(user, User):
+            raise NotPermitted("The operator's session has ended.")
+        return operator_of(request, user)
+
+    return replace(operator_of(request), reload=reload)
+
+
 def may_write(request: HttpRequest, url_name: str) -> bool:
     """Return whether the operator may change something on this page of the site."""
     user = cast(User, request.user)
@@ -76,7 +92,18 @@ class OperatorTokenAuthentication(BaseAuthentication):
             raise AuthenticationFailed("This needs a valid operator token. Create one on the operator site.")
         owner = operator_of(request, token.owner)
         label = f"{owner.label} (token “{token.name}”)"[:MAX_ADDRESS_LENGTH]
-        return token.owner, replace(owner, label=label, operator_roles=owner.operator_roles.intersection(token.roles))
+        return token.owner, replace(
+            owner,
+            label=label,
+            operator_roles=owner.operator_roles.intersection(token.roles),
+            reload=partial(self._reload, request),
+        )
+
+    def _reload(self, request: Request) -> Actor:
+        try:
+            return self.authenticate(request)[1]
+        except AuthenticationFailed:
+            raise NotPermitted("The operator token is no longer valid.") from None
 
     def authenticate_header(self, request: Request) -> str:
         """Return the WWW-Authenticate header for a 401 response."""

@@ -78,7 +78,7 @@ def test_no_trace_of_her_is_left_and_she_can_sign_up_again(zelda, hers, alice, c
     make_calendar(zelda, cluster)
     SleepCalendar.objects.update(confirmed_by=ADDRESS)
     AlertSubscription.objects.create(organization=zelda.organization, cluster=cluster, membership=zelda.membership)
-    change_details(actor=alice.actor, details={"email": ADDRESS.upper()})
+    change_details(actor=alice.actor, details={"email": ADDRESS.upper(), "cc_emails": ["books@example.com", ADDRESS]})
     confirmed = {"action": "account.address_confirmed", "changes": {"email": (None, EARLIER)}}
     tenancy.record_account_change(actor=zelda.actor, user=zelda.user, **confirmed)
     body = {"email": EARLIER, "role": "viewer"}

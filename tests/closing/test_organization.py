@@ -54,7 +54,7 @@ def owner(api, alice):
 
 def test_the_export_has_all_rows_and_no_secret(owner, alice, bob, charlie, orders, monkeypatch):
     monkeypatch.setattr(export, "PAGE_ROWS", 2)
-    monkeypatch.setattr(export, "write_pdf", Mock(side_effect=PdfUnavailable("No Pango.")))
+    monkeypatch.setattr("billing.documents.archive.write_pdf", Mock(side_effect=PdfUnavailable("No Pango.")))
     new = access.create_credential(actor=alice.actor, cluster_id=orders.pk, name="worker")
     invitation, invoice = make_invitation(alice.organization)[0], issue(alice)
     orders.operations.update(error_message=with_note("Failed.", "see /var/log"))

@@ -39,6 +39,7 @@ REASON = {"reason": "Sends spam."}
 BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release": "x"}, "retry": {}, "cancel": {}}
 BODIES |= {"move": REASON | {"region": "x"}, "recover": REASON | {"region": "x"}, "drain": REASON | {"pace": "now"}}
 BODIES |= {"reserve-region": BODIES["move"], "end-reservation": BODIES["move"], "confine": REASON | {"regions": ["x"]}}
+BODIES |= {"resend": {}}
 
 
 def list_requests():
@@ -92,6 +93,8 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
             is_allowed = role == "fleet" or (role == "support" and not is_for_fleet)
             if name in ("close", "undo-closure"):
                 is_allowed = role == "support"
+            if "/invoices/" in address:
+                is_allowed = role == "billing"
             body = BODIES.get(name, REASON)
             assert client.post(address, body, format="json").status_code == (404 if is_allowed else 403), address
             assert client.post(address, body | {"dry_run": True}, format="json").json()["field"] == "dry_run"
@@ -190,7 +193,7 @@ def test_a_new_token_is_announced_and_ends_with_the_password(robot, operator, cl
     operator.password = make_password("old")
     operator.save()
     if is_reset:
-        body = mail.render(OutgoingMail(kind="reset_password", user=operator)).body
+        body = mail.render(OutgoingMail(kind="reset_password", user=operator, address=operator.email)).body
         url = client.get(re.search(r"/accounts/\S+", body)[0]).url
     else:
         sign_in_with_factor(client, operator)

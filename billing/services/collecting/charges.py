@@ -17,7 +17,7 @@ from billing.enums import PaymentKind, PaymentMethod, PaymentOutcome
 from billing.models import Payer, Payment
 from billing.pricing.declines import is_final_decline
 from billing.providers.base import AMOUNT_TOO_SMALL, UNKNOWN_ACCOUNT, CardPayment, PaymentProvider
-from billing.selectors.balances import query_balances
+from billing.selectors.balances import query_current
 from billing.selectors.charges import (
     compute_card_refund,
     has_pending_charge,
@@ -218,7 +218,7 @@ class InvoiceCollector:
         return [row for row in charges if row.outcome == outcome and is_followed(row, self._payer)]
 
     def _reload(self) -> None:
-        self._invoice = query_balances().prefetch_related("payments").get(pk=self._invoice.pk)
+        self._invoice = query_current(self._invoice).prefetch_related("payments").get()
 
 
 def _announce(payment: Payment) -> None:

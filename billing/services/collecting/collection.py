@@ -111,7 +111,8 @@ def _collect(
         # A web process with another key has just linked the payer.
         return now + LEASE
     due_times: list[datetime | None] = [now + (PENDING_INTERVAL if payer.checkout_id else CHECK_INTERVAL)]
-    invoices = query_balances().filter(organization=payer.organization_id).order_by("month")
+    # The provider knows a charge by its month, and a month's payments belong to its last invoice.
+    invoices = query_balances().filter(organization=payer.organization_id, replacements=None).order_by("month")
     # Their documents say that there is nothing to pay, even before the allocation is booked.
     for invoice in invoices.exclude(is_allocated=True, receivable=None).prefetch_related("payments"):
         with _noting(errors, payer, f"{invoice.number}: "):

@@ -7,15 +7,15 @@ from uuid import UUID
 from billing.models import Invoice
 from billing.pricing.money import format_money
 from billing.selectors.balances import query_unpaid
-from billing.selectors.recipients import list_recipients
+from billing.selectors.recipients import list_warned
 from tenants import mail
 from tenants import services as tenancy
 from tenants.models import MailKind, OutgoingMail
 
 
 def queue_payment_mails(kind: MailKind, invoice: Invoice) -> None:
-    """Queue a mail for each of the organization's recipients."""
-    for address in list_recipients(invoice.organization_id):
+    """Queue a mail for each of the organization's recipients, and for its owner."""
+    for address in list_warned(invoice.organization_id):
         tenancy.queue_mail(kind=kind, address=address, subject_id=str(invoice.pk))
 
 

@@ -15,7 +15,7 @@ from django.db.models.functions import Greatest, Now
 from billing.enums import PaymentMethod, PaymentOutcome
 from billing.models import Invoice, Payer, Payment, Receivable
 from billing.pricing.money import AMOUNT_LIMIT, format_money
-from billing.selectors.balances import query_balances
+from billing.selectors.balances import query_balances, query_current
 from billing.selectors.charges import has_pending_charge, is_card_refund_due, is_followed
 from billing.services.invoicing.numbers import lock_invoices
 from common.errors import Conflict, InvalidRequest
@@ -64,7 +64,8 @@ def record_transfer(*, actor: Actor, invoice_id: UUID, amount: int, reference: s
     """Record money that has arrived. What exceeds the balance is a refund that is due. Raises `InvalidRequest`."""
     if not 0 < amount < AMOUNT_LIMIT:
         raise InvalidRequest("This amount is zero or too large. Check its digits.", field="amount")
-    invoice = query_balances().get(pk=invoice_id)
+    # A buyer may still quote the number of an invoice that was issued again.
+    invoice = query_current(Invoice.objects.get(pk=invoice_id)).get()
     _save_transfer(actor, invoice, amount, reference)
     # If the card has paid too, the clock process refunds it.
     Payer.objects.for_organization(invoice.organization_id).update(due_at=Now())

@@ -15,6 +15,7 @@ from billing.models.invoices import PARTY_AND_TAX_FIELDS
 from billing.pricing.exchange import ConvertedTax, choose_tax_currency
 from billing.pricing.holds import HoldReason, find_missing_addresses
 from billing.pricing.tax import Party
+from billing.selectors.accounts import load_due_days
 from billing.selectors.holds import find_rate
 from billing.services.invoicing.drafts import set_parties_and_tax
 from billing.services.invoicing.hold_mails import queue_hold_mails
@@ -31,10 +32,11 @@ def hold_incomplete(drafts: Sequence[Invoice], *, now: datetime) -> list[Invoice
     set_parties_and_tax(drafts)
     _complete(drafts)
     held = [draft for draft in drafts if draft.hold_reasons]
+    due_days = load_due_days([draft.organization_id for draft in held])
     for draft in held:
         if draft.waits_for_buyer and not draft.details_due_at:
             # Withholding details gains the time that leaving the invoice unpaid would, and no more.
-            draft.details_due_at = now + timedelta(days=settings.BILLING_DUE_DAYS + settings.ARREARS_GRACE_DAYS)
+            draft.details_due_at = now + timedelta(days=due_days[draft.organization_id] + settings.ARREARS_GRACE_DAYS)
     queue_hold_mails(held, now=now)
     # Each run checks all held drafts again, so only a change is written.
     changed = [draft for draft in held if _read_saved(draft) != before[draft]]

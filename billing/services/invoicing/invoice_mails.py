@@ -2,22 +2,27 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+from functools import lru_cache, partial
 from uuid import UUID
 
 from django.db import transaction
 from stdnum import iban
 
+from billing.documents.pdf import write_pdf
+from billing.enums import PaymentOutcome
 from billing.models import Invoice, Payer, UnannouncedInvoice
 from billing.pricing.money import format_money
 from billing.pricing.tax import Party
 from billing.providers import has_provider
+from billing.selectors.accounts import find_account
 from billing.selectors.balances import query_unpaid
-from billing.selectors.recipients import list_recipients
+from billing.selectors.recipients import load_recipients
 from tenants import mail
-from tenants import services as tenancy
 from tenants.models import MailKind, OutgoingMail
+from tenants.services.mails import queue_bulk_mail
 
-# A month's invoices become final together. Queuing them in small batches lets sign-in mails pass between them.
+# A month's invoices become final together. Small batches keep the clock process free for its other tasks.
 MAIL_BATCH = 50
 
 
@@ -26,9 +31,12 @@ def queue_due_mails() -> int:
     """Queue the mails of some final invoices, and return the number of invoices. Safe to run concurrently."""
     rows = UnannouncedInvoice.objects.select_related("invoice").select_for_update(of=("self",), skip_locked=True)
     invoices = [row.invoice for row in rows[:MAIL_BATCH]]
-    for invoice in invoices:
-        for address in list_recipients(invoice.organization_id):
-            tenancy.queue_mail(kind=MailKind.INVOICE_ISSUED, address=address, subject_id=str(invoice.pk))
+    recipients = load_recipients({invoice.organization_id for invoice in invoices})
+    queue_bulk_mail(
+        OutgoingMail(kind=MailKind.INVOICE_ISSUED, address=address, subject_id=str(invoice.pk))
+        for invoice in invoices
+        for address in recipients[invoice.organization_id]
+    )
     UnannouncedInvoice.objects.filter(invoice__in=invoices).delete()
     return len(invoices)
 
@@ -40,11 +48,21 @@ def register_topics() -> None:
 
 def _find_topic(queued: OutgoingMail) -> mail.MailTopic:
     invoice = Invoice.objects.select_related("organization", "credits").get(pk=UUID(queued.subject_id))
-    # The billing address may be no member's, so the mail has the figures. It has no PDF: making one takes seconds, and
-    # the clock process sends mails between its other tasks.
     amounts = {name: format_money(getattr(invoice, name), invoice.currency) for name in ("net", "tax", "total")}
     details = {"invoice": invoice, "settlement": _explain_settlement(invoice), **amounts}
-    return mail.MailTopic(invoice.number, f"/invoices/{invoice.pk}", details)
+    # A PDF takes seconds to make, so only the billing addresses get it. Members can follow the link.
+    account = find_account(invoice.organization_id)
+    needs_file = queued.address.lower() in map(str.lower, [account.email, *account.cc_emails])
+    write_attachment = partial(_write_attachment, invoice, queued.created_at) if needs_file else None
+    return mail.MailTopic(invoice.number, f"/invoices/{invoice.pk}", details, write_attachment)
+
+
+@lru_cache(maxsize=1)
+def _write_attachment(invoice: Invoice, _queued_at: datetime) -> tuple[str, bytes, str]:
+    """The mails that were queued together for an invoice follow each other, and share one PDF."""
+    with transaction.atomic():
+        file = write_pdf(invoice)
+    return file.name, file.content, file.media_type
 
 
 def _explain_settlement(invoice: Invoice) -> str:
@@ -53,8 +71,11 @@ def _explain_settlement(invoice: Invoice) -> str:
         return ""
     if invoice.is_allocated or not has_provider():
         return "It is allocated to the organization's cost centre, so there is nothing to transfer."
-    if not query_unpaid().filter(pk=invoice.pk).exists():
+    if (unpaid := query_unpaid().filter(pk=invoice.pk).first()) is None:
         return "It is already settled, so there is nothing to transfer."
+    if invoice.payments.filter(outcome=PaymentOutcome.SUCCEEDED).exists():
+        left = format_money(unpaid.balance, invoice.currency)
+        return f"After earlier payments and refunds, {left} is left to pay. The page “Payment” says how."
     if Payer.objects.for_organization(invoice.organization_id).exclude(card_id="").exists():
         return "It is charged to the organization's card, so there is nothing to transfer."
     if account := Party(**invoice.seller).iban:

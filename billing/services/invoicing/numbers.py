@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 
-from django.conf import settings
 from django.db import connection, transaction
 
 from billing.enums import InvoiceKind
@@ -14,6 +13,7 @@ from billing.errors import NumbersHeld
 from billing.models import Invoice, NumberSeries, PriceBook, UnannouncedInvoice
 from billing.models.invoices import PARTY_AND_TAX_FIELDS
 from billing.providers import has_provider
+from billing.selectors.accounts import load_due_days
 from billing.services.webhook_events import announce_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
@@ -58,11 +58,12 @@ def issue_drafts(*, kind: InvoiceKind, drafts: Sequence[Invoice], now: datetime)
             "last number under “Number series”. Drafts are kept until then."
         )
     today = now.astimezone(UTC).date()
-    due_on = today + timedelta(days=settings.BILLING_DUE_DAYS) if kind is InvoiceKind.INVOICE else None
+    due_days = load_due_days([draft.organization_id for draft in drafts])
     for draft in drafts:
+        due_on = today + timedelta(days=due_days[draft.organization_id]) if kind is InvoiceKind.INVOICE else None
         series.last += 1
         draft.number, draft.issued_on, draft.due_on = format_number(kind, series.last), today, due_on
-        draft.is_allocated = not has_provider()
+        draft.is_allocated = draft.is_allocated or not has_provider()
     series.save()
     # `bulk_update` would build a CASE with a branch for each row and field, which takes several times as long.
     Invoice.objects.bulk_create(drafts, update_conflicts=True, unique_fields=["id"], update_fields=_SET_WHEN_ISSUED)

@@ -40,7 +40,8 @@ def publish_book(*, actor: Actor, book_id: UUID, needs_notice: bool = True) -> P
 
     Raises:
         Conflict: it is published already.
-        InvalidRequest: its dates are in the past or in the wrong order, or it raises prices too soon.
+        InvalidRequest: its dates are in the past or in the wrong order, it raises prices too soon, or it is a
+            discount on nothing.
     """
     book, _ = _publish(book_id, needs_notice=needs_notice)
     changes = {"version": (None, book.version), "valid_from": (None, book.valid_from)}
@@ -77,8 +78,29 @@ def _publish(book_id: UUID, *, needs_notice: bool) -> tuple[PriceBook, list[Pric
         book.published_at = database_now().replace(microsecond=0)
         book.valid_from = book.valid_from or book.published_at
         _require_dates(book.valid_from, book.valid_until, now=book.published_at)
+        book.inherits_prices = is_only_discount(book)
+        if book.inherits_prices:
+            _require_plan_prices(book)
         book.save()
     return book, announcements
+
+
+def is_only_discount(book: PriceBook) -> bool:
+    """Return whether a book has a discount, but neither a fee nor a price to take it from."""
+    return bool(book.discount_percent) and not book.monthly_fee and not book.prices.exists()
+
+
+def _require_plan_prices(book: PriceBook) -> None:
+    if not book.organization_id:
+        raise InvalidRequest(
+            "This book has a discount but no prices, so all would be free. Add prices, or name an organization."
+        )
+    of_plan = PriceBook.objects.filter(plan=book.plan, organization=None, currency=book.currency)
+    if not of_plan.filter(published_at__isnull=False, valid_from__lte=book.valid_from).exists():
+        raise InvalidRequest(
+            f"The plan {book.plan} has no prices in {book.currency} when this discount begins, so all would be free. "
+            "Publish them first, or add prices to this book."
+        )
 
 
 def _require_dates(valid_from: datetime, valid_until: datetime | None, *, now: datetime) -> None:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from datetime import date
+
 from rest_framework import serializers
 
+from billing.pricing.periods import Period
 from provisioning.api.queries import ClusterQuery, OperationQuery
 from provisioning.policy.waves import MemberStatus
 from tenants.api.fields import one_of
@@ -45,6 +48,16 @@ class FleetOperationQuery(OwnedQuery, OperationQuery):
     """Filters for operations."""
 
     cluster_id = serializers.UUIDField(required=False)
+
+
+class FleetInvoiceQuery(OwnedQuery):
+    """Filters for invoices."""
+
+    month = serializers.CharField(required=False, help_text="The month of the usage, such as `2026-11`.")
+
+    def validate_month(self, month: str) -> date:
+        """Return the month's first day, as invoices store it."""
+        return Period.parse(month).month
 
 
 class FleetAuditQuery(OwnedQuery, AuditQuery):

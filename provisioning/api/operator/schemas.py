@@ -6,7 +6,8 @@ from typing import Any
 
 from rest_framework import serializers
 
-from billing.api.invoices import InvoiceShape
+from billing.api.invoices import ConvertedTaxShape, InvoicePartyShape, InvoiceShape
+from billing.api.payments import PaymentShape
 from provisioning import conditions
 from provisioning.api.schemas.clusters import ConditionSchema
 from provisioning.api.schemas.operations import OperationSchema, PreviewSchema
@@ -140,6 +141,9 @@ class FleetInvoiceSchema(InvoiceShape):
     """An invoice or a credit note. Amounts are in the currency's minor unit."""
 
     organization_id = serializers.UUIDField()
+    buyer = InvoicePartyShape()
+    converted_tax = ConvertedTaxShape(allow_null=True)
+    payments = PaymentShape(many=True)
 
     @classmethod
     def build(cls, instance: Any) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from provisioning import services
-from provisioning.api.operator import queries, schemas, waves
+from provisioning.api.operator import books, queries, schemas, waves
 from provisioning.api.operator.notices import NOTICE_ROUTES
 from provisioning.api.operator.views import action_route, control_route, read_routes
 from provisioning.api.schemas.closures import ClosureSchema
@@ -20,7 +20,8 @@ urlpatterns = [
     *read_routes("region", lists.REGIONS, schemas.FleetRegionSchema, PageQuery, key="slug"),
     *read_routes("operation", lists.OPERATIONS, schemas.FleetOperationSchema, queries.FleetOperationQuery),
     *NOTICE_ROUTES,
-    *read_routes("invoice", lists.INVOICES, schemas.FleetInvoiceSchema, queries.OwnedQuery),
+    *read_routes("invoice", lists.INVOICES, schemas.FleetInvoiceSchema, queries.FleetInvoiceQuery),
+    *books.urlpatterns,
     *read_routes("audit-event", lists.AUDIT_EVENTS, schemas.FleetAuditEventSchema, queries.FleetAuditQuery),
     *waves.urlpatterns,
     *map(action_route, ACTIONS),

@@ -104,6 +104,13 @@ def erase_account(closure: Closure, user: User) -> None:
     OutgoingMail.objects.filter(address__iregex=whole).delete()
     # Invoices then go to the owner and the members with the billing role.
     BillingAccount.objects.filter(email__iregex=whole).update(email="")
+    for account in BillingAccount.objects.filter(cc_emails__iregex=pattern).select_for_update():
+        with connection.cursor() as cursor:
+            cursor.execute(
+                "SELECT address FROM unnest(%s::text[]) AS address WHERE address !~* %s", [account.cc_emails, whole]
+            )
+            account.cc_emails = [address for (address,) in cursor]
+        account.save(update_fields=["cc_emails"])
     for label, column in MENTIONS:
         model = apps.get_model(label)
         text = Cast(column, TextField())

@@ -6,6 +6,7 @@ The request's transaction has ended by then. Each page has its own, so that a sl
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from itertools import chain
 from typing import Any
 from uuid import UUID
@@ -13,12 +14,9 @@ from uuid import UUID
 from django.db import transaction
 from django.db.models import QuerySet
 
-from billing.documents.einvoice import explain_missing_xml, write_xml
-from billing.documents.pdf import write_pdf
-from billing.errors import PdfUnavailable
+from billing.documents.archive import write_documents
 from billing.models import Invoice, Payment
 from billing.pricing.declines import mask_failure_code
-from common.errors import Temporary
 from common.zip_stream import stream_zip
 from provisioning.domain.operator_notes import without_notes
 from provisioning.services.closing.tables import ACCOUNT_TABLES, ORGANIZATION_TABLES, OwnedTable
@@ -40,22 +38,13 @@ def stream_export(subject: Organization | User) -> Iterator[bytes]:
 
 
 def _write_invoices(organization_id: UUID) -> Iterator[tuple[str, Iterable[Any]]]:
-    """Yield the final invoices and credit notes. A server that cannot write PDFs must not withhold all the rest."""
+    """Yield the files of the final invoices and credit notes."""
+    enter_scope = partial(scope, organization_id=organization_id)
     with transaction.atomic():
-        scope(organization_id=organization_id)
-        invoices = list(Invoice.objects.for_organization(organization_id).exclude(number="").order_by("number"))
-    missing = []
-    for invoice in invoices:
-        with transaction.atomic():
-            scope(organization_id=organization_id)
-            documents = [] if explain_missing_xml(invoice) else [write_xml(invoice)]
-            try:
-                documents.append(write_pdf(invoice))
-            except (PdfUnavailable, Temporary) as error:
-                missing.append({"number": invoice.number, "reason": error.message})
-        yield from ((f"invoices/{it.name}", it.content) for it in documents)
-    if missing:
-        yield "invoices/missing-pdfs", missing
+        enter_scope()
+        final = Invoice.objects.for_organization(organization_id).exclude(number="").order_by("number")
+        invoice_ids = list(final.values_list("pk", flat=True))
+    yield from write_documents(invoice_ids, enter_scope)
 
 
 def _read_account(table: OwnedTable, user_id: UUID, joined: list[UUID]) -> Iterator[Any]:
