@@ -7,6 +7,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeAlias
 
+from flowplane_engine.languages.dmn.rule_index import RuleIndex
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.languages.juel import JuelExpression
 
@@ -92,6 +93,11 @@ class Table:
     inputs: list[Input]
     outputs: list[Output]
     rules: list[Rule]
+
+    @cached_property
+    def index(self) -> RuleIndex:
+        """Finds the rules that may match."""
+        return RuleIndex([rule.conditions for rule in self.rules])
 
     @cached_property
     def characters(self) -> int:

@@ -25,7 +25,8 @@ def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
     if any(column.variable for column in table.inputs):
         found.inputs = [convert(value, it.type_ref) for value, it in zip(found.inputs, table.inputs, strict=True)]
         matches = _match_named_cells
-    for rule in table.rules:
+    for position in table.index.find_candidates(found.inputs, context):
+        rule = table.rules[position]
         try:
             if matches(table, rule, found.inputs, context):
                 results = [cell.evaluate(context) for cell in rule.results]

@@ -15,7 +15,7 @@ from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxEr
 from flowplane_engine.languages.feel.parser import Parser
 from flowplane_engine.languages.feel.plain_cells import PLAIN_TEST, read_plain_cell
 from flowplane_engine.languages.feel.tokens import read_tokens, shorten
-from flowplane_engine.languages.feel.values import Range, UnaryTest, describe_type, is_in
+from flowplane_engine.languages.feel.values import COMPARE, ORDERED_TYPES, Range, UnaryTest, describe_type, is_in
 
 _INPUT: Final = "?"
 # What a cell and each of its tests cost, in the steps of a context's budget.
@@ -23,6 +23,10 @@ _CELL_STEPS: Final = 10
 _TEST_STEPS: Final = 5
 _CONDITION_OPERATORS: Final = frozenset(("=", "!=", "<", "<=", ">", ">=", "and", "or"))
 _CONDITION_NODES: Final = (syntax.Between, syntax.Membership, syntax.InstanceOf, syntax.Call, syntax.Loop)
+_CONVERSIONS: Final = ("date and time", "date", "time", "duration")
+_LITERALS: Final = re.compile(
+    rf'(?:not\s*\()?(?:"(?:[^"\\]|\\.)*+"|(?:{"|".join(_CONVERSIONS)})\(|true|false|null|[-0-9.,<>=@()\[\]\s])++'
+)
 # These are valid FEEL, but never mean what their author did.
 _MISTAKES: Final = {
     re.compile(r"[<>]=?\s*\d{1,3}(,\d{3})+(\.\d+)?"): "write numbers without separators",
@@ -46,6 +50,13 @@ class _Test(NamedTuple):
     evaluate: Evaluate
     is_literal: bool
     is_condition: bool
+
+
+class ConstantTests(NamedTuple):
+    """A cell that reads nothing but its input. Each of its `values` is a scalar, a range or a comparison by order."""
+
+    values: list[Any]
+    is_negated: bool
 
 
 class UnaryTests:
@@ -88,6 +99,22 @@ class UnaryTests:
         """Return the syntax of the tests, unless the cell is a plain value."""
         is_plain = self.text in ("", "-") or PLAIN_TEST.fullmatch(self.text)
         return [] if is_plain or self.error else list(self._parse(Parser(self.text)))
+
+    def read_constants(self) -> ConstantTests | None:
+        """Return the tests if they consist of literals. An empty cell is the negation of no test."""
+        if self.text in ("", "-"):
+            return ConstantTests([], is_negated=True)
+        if not _LITERALS.fullmatch(self.text) or self.error or not self._functions.isdisjoint(_CONVERSIONS):
+            return None
+        context = Context({}, 0)
+        try:
+            values = [test.evaluate(Scope({}, context)) for test in self._tests]
+        except Exception:  # noqa: BLE001 - `matches` reports it if an evaluation reaches the cell
+            return None
+        # A note says that a name was looked up, such as `nullnull`.
+        if context.notes or not all(map(_is_constant, self._tests, values)):
+            return None
+        return ConstantTests(values, self._is_negated)
 
     def _parse(self, parser: Parser) -> Iterator[syntax.Node]:
         self._is_negated = _is_one_negation(self.text)
@@ -153,6 +180,12 @@ def _apply(test: _Test, value: Any, context: Context, name: str) -> _Outcome:
             has_null = value is None or (isinstance(result, UnaryTest) and result.operand is None)
             return _Outcome.UNKNOWN if has_null else _Outcome.OTHER_TYPE
     return _Outcome.PASSED if passes else _Outcome.FAILED
+
+
+def _is_constant(test: _Test, value: Any) -> bool:
+    if isinstance(value, UnaryTest):
+        return value.operator in COMPARE and type(value.operand) in ORDERED_TYPES
+    return test.is_literal or isinstance(value, Range) or type(value) in ORDERED_TYPES
 
 
 def _is_condition(node: syntax.Node) -> bool:
