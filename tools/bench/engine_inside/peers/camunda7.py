@@ -51,7 +51,7 @@ def measure_camunda7(template: RunningNode, options: Namespace) -> list[Figure]:
 async def _run_both(template: RunningNode, options: Namespace) -> list[Cost]:
     async with AsyncExitStack() as stack:
         database = stack.enter_context(running_postgres(options.postgres))
-        server = stack.enter_context(_running_camunda7(database))
+        server = stack.enter_context(running_camunda7(database))
         run = await stack.enter_async_context(connected(server.address))
         await warm_up(run, options.warm_up)
         theirs = count_servers(run, time.process_time, server=server, database=database)
@@ -64,7 +64,8 @@ async def _run_both(template: RunningNode, options: Namespace) -> list[Cost]:
 
 
 @contextmanager
-def _running_camunda7(database: Server) -> Iterator[Server]:
+def running_camunda7(database: Server) -> Iterator[Server]:
+    """Run Camunda 7.24.0 on a database, with the settings for a benchmark."""
     port = free_port()
     address = f"http://127.0.0.1:{port}/engine-rest"
     settings = SETTINGS | {"spring.datasource.url": f"jdbc:postgresql://{database.address}/postgres"}

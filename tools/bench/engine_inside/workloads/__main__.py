@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 import uvloop
 
 from tools.bench.engine_inside.figures import Figure, table
-from tools.bench.engine_inside.workloads import bursts, decisions, orders, realistic
+from tools.bench.engine_inside.workloads import bursts, decisions, orders, peer, realistic
 from tools.bench.engine_inside.workloads.bench import Bench
 from tools.bench.support.parts import Parts
 
@@ -26,12 +26,13 @@ PARTS: dict[str, Callable[[Bench], AsyncIterator[Figure]]] = {
     "realistic": realistic.measure_realistic,
     "decisions": decisions.measure_decisions,
     "empty": orders.measure_empty_order,
+    "camunda7": peer.measure_beside_camunda7,
 }
 
 
 def _read_parts(text: str) -> list[str]:
     names = text.split(",")
-    if not set(names) <= {*PARTS, "camunda7"}:
+    if not set(names) <= PARTS.keys():
         raise argparse.ArgumentTypeError(f"the parts are {', '.join(PARTS)}")
     return names
 

@@ -78,8 +78,9 @@ def decision_table(decision_id: str, inputs: Sequence[str], rules: Sequence[Sequ
         content.append(f'<rule id="rule{number}">{entries}<outputEntry><text>{number}</text></outputEntry></rule>')
     return (
         f'<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="{decision_id}-file" '
-        f'name="{decision_id}" namespace="http://example.com/benchmark" {settings}>'
-        f'<decision id="{decision_id}" name="{decision_id}"><decisionTable>{"".join(content)}</decisionTable>'
+        f'name="{decision_id}" namespace="http://example.com/benchmark">'
+        f'<decision id="{decision_id}" name="{decision_id}" {settings}>'
+        f"<decisionTable>{''.join(content)}</decisionTable>"
         "</decision></definitions>"
     )
 
