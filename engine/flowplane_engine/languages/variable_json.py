@@ -53,7 +53,7 @@ def measure_growth(fields: Mapping[str, msgspec.Raw], patch: Mapping[str, msgspe
 class OpenVariables:
     """A scope's variables, taken apart by name. `bytes` and `len` give the same as the text would after `merge`."""
 
-    __slots__ = ("_changed", "_next_patch", "_size", "_unchanged", "_values", "fields")
+    __slots__ = ("_next_patch", "_size", "_unchanged", "_values", "fields")
 
     def __init__(self, variables: bytes) -> None:
         self.fields = split(variables)
@@ -61,8 +61,7 @@ class OpenVariables:
         self._size = len(variables)
         # The patch that `save` has taken apart, so that `write` need not read it again.
         self._next_patch: tuple[bytes, dict[str, msgspec.Raw]] | None = None
-        self._values: dict[str, Any] | None = None
-        self._changed: dict[str, msgspec.Raw] = {}
+        self._values: dict[str, Any] = {}
 
     def __len__(self) -> int:
         return self._size
@@ -84,8 +83,8 @@ class OpenVariables:
         else:
             self._size += measure_growth(self.fields, new)
             self.fields.update(new)
-        if self._values is not None:
-            self._changed.update(new)
+        for name in new.keys() & self._values.keys():
+            del self._values[name]
 
     def save(self, patch: bytes) -> bytes | Overwritten:
         """Return what undoes a patch: the whole text if that is at hand, or else the values for `restore`."""
@@ -102,22 +101,17 @@ class OpenVariables:
         self._size -= measure_growth({}, added)
         self.forget_values()
 
-    def decode(self) -> tuple[dict[str, Any], int]:
-        """Return the values, which must not be changed, and how many bytes had to be read for that."""
-        text = b""
-        if self._values is None:
-            text = bytes(self)
-            self._values = decode_json(text)
-        elif self._changed:
-            text = join(self._changed)
-            self._values.update(decode_json(text))
-            self._changed.clear()
-        return self._values, len(text)
+    def decode(self, name: str) -> tuple[Any, int]:
+        """Return a variable's value, which must not be changed, and how many bytes had to be read for that."""
+        if name in self._values:
+            return self._values[name], 0
+        text = bytes(self.fields[name])
+        value = self._values[name] = decode_json(text)
+        return value, len(text)
 
     def forget_values(self) -> None:
         """Free the decoded values, which take many times the memory of their JSON."""
-        self._values = None
-        self._changed.clear()
+        self._values.clear()
 
 
 def append_item(items: bytes, item: bytes) -> msgspec.Raw:

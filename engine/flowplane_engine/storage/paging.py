@@ -81,6 +81,8 @@ class Paging:
         self.file = PageFile(self._folder, cache_bytes=self._budget)
         self._attached: tuple[State, Eviction] | None = None
         self._unconfirmed: int | None = None
+        # The values that the log only names make a snapshot larger too. Whoever takes snapshots resets this.
+        self.copied_bytes = 0
         # The second is 0 without a checkpoint.
         self._log_bytes = self._head_bytes = 0
 
@@ -119,8 +121,12 @@ class Paging:
     def free_memory(self, log_bytes: int) -> None:
         """Page out if the state has outgrown its budget by these events. No command may be running."""
         assert self._attached is not None
-        file, eviction = self.file, self._attached[1]
+        file = self.file
+        state, eviction = self._attached
         file.check()
+        log_bytes += state.open_scopes.copied_bytes
+        self.copied_bytes += state.open_scopes.copied_bytes
+        state.open_scopes.copied_bytes = 0
         self._log_bytes += log_bytes
         if eviction.note(log_bytes) and (eviction.is_urgent or not file.is_syncing):
             eviction.trim()

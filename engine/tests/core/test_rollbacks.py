@@ -127,6 +127,16 @@ def test_a_result_that_was_appended_to_a_large_collection_can_be_rolled_back():
     assert any(isinstance(event, e.VariableAppended) for event in scenario.log)
 
 
+def test_a_write_with_copied_values_can_be_rolled_back():
+    scenario = RepeatingScenario(process(start(), service_task("a", inputs={"copy": "=text"}), service_task("b")))
+    key = scenario.start({"text": "x" * 2000})
+    scenario.set(key, count=1)
+
+    scenario.complete("a", {"text": "x" * 2000, "count": 2, "other": "x" * 2000})
+
+    assert sum(isinstance(event, e.VariablesCopied) for event in scenario.log) == 2
+
+
 def test_a_job_keeps_its_place_in_the_queue():
     scenario = ContainedScenario(TWO_TASKS)
     keys = [scenario.start() for _ in range(3)]

@@ -43,6 +43,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.feel import encode_json
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 
 if TYPE_CHECKING:
@@ -120,7 +121,7 @@ class AdHocSubprocesses:
         if settings.own_result_name and settings.own_result_name not in self._state.open_scopes.read_fields(flow):
             # Like a flow, an event subprocess without a result must not report an outer variable.
             outputs = {settings.own_result_name: None, **outputs}
-        context.variables = {**context.variables, **outputs}
+        context.variables = add_variables(context.variables, outputs)
         result = encode_json(settings.result.evaluate(context))
         variables = encode_json({settings.results_name: list_results(instance, result)})
         require_room(self._tokens, instance, variables)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.bindings import choose_process
@@ -14,7 +13,7 @@ from flowplane_engine.core.records.events import (
     IncidentReason,
 )
 from flowplane_engine.core.variables import values
-from flowplane_engine.core.variables.output_collections import is_copied_to, name_collection
+from flowplane_engine.core.variables.output_collections import name_collection
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.variables.types import visible_types, with_types
 from flowplane_engine.languages.feel import Context
@@ -63,19 +62,14 @@ class Calls:
         call = element.call
         assert call is not None
         process = self.choose(instance, context)
-        is_copied = partial(is_copied_to, process)
         if call.passes_all_variables:
-            bodies = [
-                scope
-                for scope in scopes_of(instance)
-                if scope.element.loop and name_collection(scope) and is_copied(scope)
-            ]
+            bodies = [scope for scope in scopes_of(instance) if scope.element.loop and name_collection(scope)]
             collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
             self._tokens.budgets.require_growth(instance, values.visible_size(instance) + collected_bytes)
 
         def start() -> None:
             if call.passes_all_variables:
-                variables = with_types(values.visible_json(instance, is_copied), visible_types(instance))
+                variables = with_types(values.visible_json(instance), visible_types(instance))
             else:
                 variables = instance.variables
             traceparent = instance.process_instance.traceparent

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from functools import cache
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason, Step
@@ -12,6 +13,7 @@ from flowplane_engine.core.variables.juel_host import encode_stored
 from flowplane_engine.languages.bpmn.graph import EventType
 from flowplane_engine.languages.dmn.camunda7 import read_dates
 from flowplane_engine.languages.feel import EvaluationError, decode_json
+from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.juel import JuelExpression, Stored, type_of_items
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split_list
 
@@ -48,14 +50,15 @@ def notify_creation(tokens: Tokens, settings: Settings, context: Context, header
 def read_decision_variables(context: Context) -> None:
     """Give FEEL the variables that JUEL sees."""
     host: JuelHost = context.host
-    values = {}
-    types = {}
-    for name in host.list_names(is_local=False):
-        if stored := host.get_variable(name, is_local=False):
-            context.spend(1 + len(stored.json) // 20)
-            values[name] = decode_json(stored.json)
-            types[name] = stored.type
-    context.variables = read_dates(values, types)
+
+    @cache
+    def decode(name: str, _: None) -> Any:
+        stored = host.get_variable(name, is_local=False)
+        assert stored is not None
+        context.spend(1 + len(stored.json) // 20)
+        return read_dates({name: decode_json(stored.json)}, {name: stored.type})[name]
+
+    context.variables = LazyVariables({}, dict.fromkeys(host.list_names(is_local=False)), decode)
 
 
 def plan_call(tokens: Tokens, step: JuelStep, settings: Settings, process: Process) -> Callable[[], None]:

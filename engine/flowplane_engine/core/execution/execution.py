@@ -18,6 +18,7 @@ from flowplane_engine.core.flow.command_limits import (
     MAX_EFFORT,
     MAX_STEPS,
     MAX_WRITTEN_BYTES,
+    MIN_EFFORT,
     require_room,
 )
 from flowplane_engine.core.flow.joins import finish_complete_join
@@ -44,6 +45,7 @@ from flowplane_engine.core.waits.held_arrivals import CHECKS_AT_ONCE, HeldArriva
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, decode_json, encode_json
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 from flowplane_engine.languages.variable_json import NO_VARIABLES, merge
 
 if TYPE_CHECKING:
@@ -115,7 +117,8 @@ class Execution:
         unchecked = tokens.changes.unchecked
         done = 0
         last_byte = self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
-        last_effort = self._effort + MAX_EFFORT
+        first_effort = self._effort
+        last_effort = first_effort + MAX_EFFORT
         budgets = tokens.budgets
         stopped = tokens.budgets.just_stopped
         watched_bytes = budgets.begin_run(is_due=is_due)
@@ -145,6 +148,8 @@ class Execution:
                 self._do(instance, step)
                 if tokens.contexts:
                     self._effort = tokens.count_effort()
+                    if self._effort > first_effort + MIN_EFFORT and self._is_out_of_time(is_due=is_due):
+                        last_effort = first_effort
             if tokens.ended_waits:
                 self._arrivals.follow_ended_waits()
                 continue
@@ -160,11 +165,19 @@ class Execution:
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 if tokens.chains.current is not None:
                     # Costly steps count as much as the cheap ones that would have taken their place.
-                    is_costly = tokens.written_bytes > last_byte or self._effort > last_effort
-                    tokens.chains.end_run(MAX_STEPS if is_costly else min(done, MAX_STEPS))
+                    if tokens.written_bytes > last_byte:
+                        done = MAX_STEPS
+                    elif self._effort > last_effort:
+                        done = max(done, int(MAX_STEPS * (self._effort - first_effort) / MAX_EFFORT))
+                    tokens.chains.end_run(min(done, MAX_STEPS))
                 return
             portion = portion or Portion()
             self._messages.correlate_buffered_messages(portion)
+
+    def _is_out_of_time(self, *, is_due: bool) -> bool:
+        if is_due:
+            return self._tokens.deadlines.is_slice_over()
+        return self._tokens.deadlines.is_command_overdue()
 
     def _check_conditions(self, steps_left: int, last_effort: float) -> int:
         """Check the conditions whose variables have changed, and return how many there were."""
@@ -284,7 +297,7 @@ class Execution:
         tokens may change variables in between, and the step may be postponed beyond a restart.
         """
         context = self._tokens.context_of(instance)
-        context.variables = {**context.variables, **decode_json(inputs)}
+        context.variables = add_variables(context.variables, decode_json(inputs))
         script.evaluate(context)
 
     def _finish_next(self, instance: ElementInstance) -> None:

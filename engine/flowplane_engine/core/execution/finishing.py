@@ -29,6 +29,7 @@ from flowplane_engine.core.variables.types import with_types
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.languages.feel import Context, decode_json, encode_json
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
@@ -184,7 +185,7 @@ class Finisher:
     def _choose_flows(self, element: Element, context: Context, results: dict[str, Any]) -> Sequence[SequenceFlow]:
         """Return the flows whose condition holds, else the default flow."""
         if results:
-            context.variables = {**context.variables, **decode_json(encode_json(results))}
+            context.variables = add_variables(context.variables, decode_json(encode_json(results)))
         chosen = []
         for flow in element.outgoing:
             if flow is element.default_flow:

@@ -14,6 +14,7 @@ from flowplane_engine.core.records.events import IncidentReason, LoopItemComplet
 from flowplane_engine.core.tables.instances import ELEMENT_BYTES
 from flowplane_engine.core.tables.loop_progress import ITEM_BYTES
 from flowplane_engine.languages.feel import Context, decode_json, encode_json
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -103,7 +104,7 @@ class Loops:
         if not loop.results_name and loop.completion_condition is None:
             return False
         context = self._tokens.context_of(instance)
-        variables = context.variables = {**context.variables, **mapped}
+        variables = context.variables = add_variables(context.variables, mapped)
         if loop.results_name:
             result = encode_json(loop.result.evaluate(context))
         else:
@@ -120,7 +121,7 @@ class Loops:
                 so_far[instance.position] = decode_json(result)
                 variables[loop.results_name] = so_far
             active = loop_instance.child_count - 1
-            variables |= {
+            context.variables = variables | {
                 "numberOfInstances": len(progress.items),
                 "numberOfActiveInstances": active,
                 "numberOfCompletedInstances": loop_instance.entered_children - active - progress.terminated_count,

@@ -9,6 +9,7 @@ from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason
 from flowplane_engine.languages.bpmn.reading.activities import JOB_PRIORITIES
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, check_size, type_name
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -35,7 +36,7 @@ def apply_mappings(
     results: dict[str, Any] = {}
     if not mappings:
         return results
-    visible = context.variables = dict(context.variables)
+    visible = context.variables = add_variables(context.variables, {})
     for mapping in mappings:
         name, *path = mapping.target
         value = mapping.source.evaluate(context)

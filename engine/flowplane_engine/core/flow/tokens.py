@@ -17,6 +17,7 @@ from flowplane_engine.core.flow.variable_changes import VariableChanges
 from flowplane_engine.core.limits.budgets import Budgets
 from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.chains import Chains
+from flowplane_engine.core.limits.deadlines import Deadlines
 from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.records.causes import FROM_CLIENT, FROM_INPUT
 from flowplane_engine.core.records.events import (
@@ -31,17 +32,19 @@ from flowplane_engine.core.records.events import (
     ListeningChanged,
     RequestSent,
     Step,
+    VariablesCopied,
     VariablesSet,
     WaitEnded,
 )
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import Unsubscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.undo.entries import call
 from flowplane_engine.core.state.undo.log import PLANS, UndoLog
 from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
 from flowplane_engine.core.variables import values
+from flowplane_engine.core.variables.copies import MIN_COPIED_BYTES, find_copies
 from flowplane_engine.core.variables.juel_host import JuelHost
 from flowplane_engine.core.variables.output_collections import list_results, name_collection, plan_replacement
 from flowplane_engine.core.variables.propagation import distribute
@@ -98,6 +101,7 @@ class Tokens:
         self.state = state
         self.host: Host = StaticHost()
         self.cells = CellFacts()
+        self.deadlines = Deadlines()
         self.tracer: Tracer | None = None
         self.report_failure: Callable[[Exception, str], None] | None = None
         self.undo_log = UndoLog(state)
@@ -187,6 +191,13 @@ class Tokens:
                 types = None
             elif types:
                 require_format(self, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+        if len(variables) > MIN_COPIED_BYTES and self.can_use_format(OUTAGES_FORMAT):
+            # Camunda 7's clients get the text of a typed value as it was written.
+            ignores_spelling = not (types or scope.types)
+            if copies := find_copies(self.state.open_scopes, scope, variables, ignores_spelling=ignores_spelling):
+                require_format(self, OUTAGES_FORMAT, OUTAGES_FORMAT)
+                self.emit(VariablesCopied(scope_key, copies, source, types or None))
+                return
         self.emit(VariablesSet(scope_key, variables, source, types or None))
 
     def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:

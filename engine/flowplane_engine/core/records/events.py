@@ -11,6 +11,7 @@ Variables are JSON objects, stored as they came.
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import TypeAlias
 
 from flowplane_engine.core.records.attachment_events import *  # noqa: F403
 from flowplane_engine.core.records.causes import MessageReceipt, ThrownError
@@ -422,6 +423,20 @@ class VariableAppended(Event, tag=97):
     key: int
     name: str
     item: bytes
+
+
+# A value's JSON, or the scope that has the value under the same name, or that scope and another name. A scope is given
+# by how far its key lies below that of the event, so 0 is a value that stays as it is.
+CopiedValue: TypeAlias = bytes | int | tuple[int, str]
+
+
+class VariablesCopied(Event, tag=105):
+    """Like `VariablesSet`, but some values are those that other variables have just before this event."""
+
+    key: int
+    values: dict[str, CopiedValue]
+    source: int = 0
+    types: dict[str, str] | None = None
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -62,6 +62,7 @@ from flowplane_engine.core.tables.resources import Resources
 from flowplane_engine.core.tables.snapshot_rows import ProcessRow
 from flowplane_engine.core.tables.start_keys import FirstStart
 from flowplane_engine.core.tables.topics import FEW_ENTRIES, Subscriptions, Topic, discard
+from flowplane_engine.core.variables.copies import read_copies
 from flowplane_engine.core.variables.open_variables import OpenScopes
 from flowplane_engine.core.variables.scopes import ancestors_of
 from flowplane_engine.core.variables.types import change_types
@@ -231,6 +232,7 @@ class State:
             e.TokenArrived: self._add_token,
             e.ElementLeft: self._leave_element,
             e.VariablesSet: self._set_variables,
+            e.VariablesCopied: self._copy_variables,
             e.VariableAppended: self._append_to_variable,
             e.LoopStarted: self._start_loop,
             e.LoopItemCompleted: self._complete_item,
@@ -440,6 +442,11 @@ class State:
         instance.root.tree_size += len(instance.stored_variables) - before
         if event.types:
             change_types(instance, event.types)
+
+    def _copy_variables(self, event: e.VariablesCopied) -> None:
+        variables = join(read_copies(self.open_scopes, self.instances, event))
+        self.open_scopes.copied_bytes += len(variables)
+        self._set_variables(e.VariablesSet(event.key, variables, types=event.types))
 
     def _append_to_variable(self, event: e.VariableAppended) -> None:
         items = self.open_scopes.read_fields(self.instances[event.key])[event.name]

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 # Each variable of an open scope takes about 150 bytes more.
 _MAX_OPEN_VARIABLES: Final = 20_000
-_MAX_OPEN_SCOPES: Final = 256
+_MAX_OPEN_SCOPES: Final = 1024
 # One step may need several nested scopes open, however many variables they have.
 _MIN_OPEN_SCOPES: Final = 3
 
@@ -28,6 +28,8 @@ class OpenScopes:
     def __init__(self) -> None:
         self._scopes: OrderedDict[ElementInstance, int] = OrderedDict()
         self._variables = 0
+        # What the scopes have grown by beyond the log's own bytes. The node resets this when it has counted it.
+        self.copied_bytes = 0
 
     def open(self, scope: ElementInstance) -> OpenVariables:
         """Return an active scope's open variables. They can be written until the next call."""

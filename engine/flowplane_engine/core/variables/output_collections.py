@@ -6,7 +6,7 @@ because writing the whole list after each item would take quadratic space.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Final
+from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
@@ -14,19 +14,11 @@ from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.events import LoopItemCompleted, LoopStarted
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
-from flowplane_engine.languages.bpmn.reading.activities import may_process_read
 from flowplane_engine.languages.variable_json import split_list
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.languages.bpmn.graph import Process
-
-# This limits the copies of a collection for the called processes of all items together. A process that reads the
-# collection gets it regardless.
-MAX_COPIED_BYTES: Final = 4 * 1024 * 1024
-# So few sequential items get it at any size. Only one copy exists at a time, and the log has at most so many.
-FEW_ITEMS: Final = 20
 
 _split_ad_hoc_list = msgspec.json.Decoder(
     Annotated[list[msgspec.Raw], msgspec.Meta(max_length=MAX_TOKENS_IN_A_SCOPE)] | None
@@ -48,16 +40,6 @@ def list_results(scope: ElementInstance, *new: bytes) -> msgspec.Raw:
     else:
         results = scope.loop.results
     return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
-
-
-def is_copied_to(called: Process, body: ElementInstance) -> bool:
-    """Return whether a called process that inherits all variables gets a multi-instance activity's collection."""
-    assert body.loop is not None
-    assert body.element.loop is not None
-    if body.element.loop.is_sequential and len(body.loop.items) <= FEW_ITEMS:
-        return True
-    is_small = body.loop.size_of_list * len(body.loop.items) <= MAX_COPIED_BYTES
-    return is_small or may_process_read(called, name_collection(body))
 
 
 def plan_replacement(scope: ElementInstance, value: msgspec.Raw) -> list[Event]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.languages.dmn.model import BoxedContext, BoxedControl, BoxedFunction, BoxedList, Invocation, Table
 from flowplane_engine.languages.dmn.tables import TableTrace, apply_table
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 from flowplane_engine.languages.feel.values import Function
 
 if TYPE_CHECKING:
@@ -50,7 +51,7 @@ def bind_knowledge(knowledge: dict[str, KnowledgeModel], given: Mapping[str, Any
 
     def bind(model: KnowledgeModel) -> Function:
         return _make_function(
-            model.function, lambda _: {**given, **bind_knowledge(model.knowledge, given, context)}, context
+            model.function, lambda _: add_variables(given, bind_knowledge(model.knowledge, given, context)), context
         )
 
     context.spend(_BOX_STEPS * len(knowledge))
@@ -64,7 +65,8 @@ def _evaluate_box(
 ) -> Any:
     match box:
         case BoxedContext():
-            visible, entries = dict(variables), dict[str, Any]()
+            visible = add_variables(variables, {})
+            entries: dict[str, Any] = {}
             for name, logic in box.entries:
                 visible[name] = entries[name] = evaluate_logic(logic, visible, context)
             return entries.get("", entries)
@@ -79,7 +81,7 @@ def _evaluate_box(
 
             def surround(arguments: Mapping[str, Any]) -> Mapping[str, Any]:
                 item = arguments.get("item")
-                return {**variables, **item} if is_filter and type(item) is dict else variables
+                return add_variables(variables, item) if is_filter and type(item) is dict else variables
 
             parts = {name: _make_function(part, surround, context) for name, part in box.parts.items()}
             return evaluate_logic(box.expression, parts, context)
@@ -103,7 +105,7 @@ def _make_function(
 
     def run(frame: Frame) -> Any:
         try:
-            return evaluate_logic(function.body, {**surround(frame.variables), **frame.variables}, context)
+            return evaluate_logic(function.body, add_variables(surround(frame.variables), frame.variables), context)
         except EvaluationError as error:
             if len(str(error)) <= _MAX_MESSAGE_LENGTH:
                 raise

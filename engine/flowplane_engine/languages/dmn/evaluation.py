@@ -14,6 +14,7 @@ from flowplane_engine.languages.dmn.results import Evaluation as Evaluation
 from flowplane_engine.languages.dmn.tables import TableTrace, apply_table
 from flowplane_engine.languages.feel import Context, EvaluationError, check_size
 from flowplane_engine.languages.feel.errors import explain_failure
+from flowplane_engine.languages.feel.lazy_variables import add_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.dmn.model import Decision
@@ -35,7 +36,7 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
             else:
                 required = {name: evaluated[it].result for it in current.required for name in list_result_names(it)}
             required |= bind_knowledge(current.knowledge, given, context)
-            context.variables = {**given, **required} if required else given
+            context.variables = add_variables(given, required) if required else given
             context.spend(len(given) if required else 0)
             if isinstance(logic := current.logic, Table):
                 found.result = apply_table(logic, found, context)

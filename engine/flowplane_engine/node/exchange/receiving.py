@@ -119,7 +119,10 @@ class ShipmentReceiver:
             partition.check_capacity()
             partition.execute(engine.recover, sender, shipment.after, list(map(_decode_request, shipment.repeated)))
         # One batch does a limited amount of work.
-        while partition.engine is engine and partition.accepts_commands:
+        while True:
+            await partition.take_turn(("requests", sender, state.partition))
+            if partition.engine is not engine or not partition.accepts_commands:
+                break
             if state.received[sender] in unfinished:
                 partition.check_capacity()
                 partition.execute(engine.receive, sender, enumerate(requests, shipment.after + 1))

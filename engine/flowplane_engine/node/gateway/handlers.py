@@ -20,6 +20,7 @@ from flowplane_engine.node.gateway.calls.migrations import MigrationCalls
 from flowplane_engine.node.gateway.calls.starts import StartCalls
 from flowplane_engine.node.gateway.calls.user_tasks import UserTaskCalls
 from flowplane_engine.node.gateway.calls.variable_changes import VariableChangeCalls
+from flowplane_engine.node.gateway.work_kinds import taking_turns
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
@@ -41,7 +42,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     tasks = UserTaskCalls(partition)
     variables = VariableChangeCalls(partition)
     controls = ControlCalls(partition)
-    return {
+    handlers: Handlers = {
         "DeployResource": deployments.deploy_resources,
         "DeployProcess": deployments.deploy_processes,
         "DeleteResource": deletions.delete,
@@ -55,8 +56,6 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ResolveIncident": instances.resolve_incident,
         "PublishMessage": events.publish_message,
         "BroadcastSignal": events.broadcast_signal,
-        "ActivateJobs": jobs.activate,
-        "StreamActivatedJobs": jobs.stream,
         "CompleteJob": jobs.complete,
         "FailJob": jobs.fail,
         "ThrowError": jobs.throw_error,
@@ -64,8 +63,6 @@ def partition_handlers(partition: Partition) -> Handlers:
         "UpdateJobTimeout": jobs.update_timeout,
         # The following calls are those of `own_protocol`.
         **AttachmentCalls(partition).handlers,
-        "RunCamunda7": partial(_run_camunda7, partition),
-        "StartCamunda7": partial(_run_camunda7, partition),
         "GetProcessXml": definitions.get_process_xml,
         "DeployPreviewed": deployments.deploy_previewed,
         "CheckUnused": deletions.check_unused,
@@ -104,6 +101,15 @@ def partition_handlers(partition: Partition) -> Handlers:
         "CancelInstances": controls.cancel_instances,
         "DeleteMessages": controls.delete_messages,
         "Purge": controls.purge,
+    }
+    return {
+        **{name: taking_turns(partition, name, handler) for name, handler in handlers.items()},
+        # Workers get their jobs with the next batch.
+        "ActivateJobs": jobs.activate,
+        "StreamActivatedJobs": jobs.stream,
+        # These take their turns once their command is decoded.
+        "RunCamunda7": partial(_run_camunda7, partition),
+        "StartCamunda7": partial(_run_camunda7, partition),
     }
 
 

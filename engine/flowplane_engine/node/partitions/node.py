@@ -116,6 +116,7 @@ class Node(ABC):
         self._is_stopping = False
         for replica in replicas.values():
             replica.partition.host = self
+            replica.partition.time_sharing = self.first_replica.partition.time_sharing
 
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""

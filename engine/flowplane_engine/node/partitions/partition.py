@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Hashable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from itertools import chain
@@ -18,6 +19,7 @@ from typing import Any, Protocol, TypeVar
 from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.flow.tracing import Tracer
 from flowplane_engine.core.limits.cell_facts import FULL_OUTBOXES, CellFacts
+from flowplane_engine.core.limits.deadlines import Deadlines
 from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging.page_rows import PagesFailed
@@ -25,12 +27,13 @@ from flowplane_engine.core.records.events import Event
 from flowplane_engine.core.records.freeze import FROZEN_REASON, NO_FREEZE, Freeze
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.state import State
-from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
+from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, StateUnreadable, Unavailable
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryInvalid, detach_item
 from flowplane_engine.node.partitions.finishing_commands import FINISHING_COMMANDS
 from flowplane_engine.node.partitions.group_commit import GroupCommit
 from flowplane_engine.node.partitions.jobs import JobActivation, JobDispatcher
+from flowplane_engine.node.partitions.time_sharing import TURN_SECONDS, TimeSharing
 from flowplane_engine.support.redaction import describe_failure
 
 T = TypeVar("T")
@@ -44,6 +47,9 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
+# After this time, a command's remaining steps are postponed. A node that is silent for a second loses its partitions.
+MAX_COMMAND_SECONDS = 0.25
+MAX_SLICE_SECONDS = 0.1
 
 
 class Clock(Protocol):
@@ -106,6 +112,7 @@ class Partition:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         host: the node that runs this partition.
         cells: what the node knows of the other cells.
+        time_sharing: all partitions of a node have the same one.
         tracer: None while the cluster exports no traces.
         is_frozen: the partition runs no command, although this node may lead.
     """
@@ -124,6 +131,9 @@ class Partition:
         self.memory_limits = MemoryLimits(capacity.memory_limit_bytes)
         self.host: Host = StaticHost()
         self.cells = CellFacts()
+        self.time_sharing = TimeSharing()
+        self._command_began_at = 0.0
+        self._slice_seconds = TURN_SECONDS
         self._clock = clock
         self._capacity = capacity
         self._is_leading = False
@@ -150,6 +160,18 @@ class Partition:
     def accepts_commands(self) -> bool:
         """Like `is_leading`, but false once `stop` was called: further commands would delay the next leader."""
         return self.is_leading and not self._is_stopping
+
+    async def take_turn(self, kind: Hashable) -> None:
+        """Return when the node has time for a call of this kind.
+
+        Raises:
+            Overloaded: too much work is waiting.
+            NotLeader: another node has taken over meanwhile.
+        """
+        if not self.time_sharing.try_admit(kind):
+            await self.time_sharing.wait(kind)
+            if self._is_replicated and not self.accepts_commands:
+                raise NotLeader
 
     async def submit(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command of `engine` now, and return its result once its events are on disk.
@@ -271,6 +293,7 @@ class Partition:
         savepoint = engine.take_savepoint()
         written_bytes = engine.written_bytes
         self.counts.commands += 1
+        self._command_began_at = time.monotonic()
         try:
             return command(*args, **kwargs)
         except CommandRejected as rejection:
@@ -329,6 +352,7 @@ class Partition:
         self.engine = engine
         engine.take_over(self.memory_limits, self.host, self.cells)
         engine.contain_failures(self.report_failure)
+        engine.follow_deadlines(Deadlines(self._is_slice_over, self._is_command_overdue))
         self._failure = None
         self._is_stopping = False
         self._is_leading = True
@@ -346,7 +370,10 @@ class Partition:
                 self._wake.clear()
                 batch = self._close_batch()
                 self._is_writing = bool(batch.events)
+                write_began_at = time.monotonic()
                 await write(batch)
+                # Each batch has one slice of due items, so short slices would leave the node waiting for a slow disk.
+                self._slice_seconds = min(max(time.monotonic() - write_began_at, TURN_SECONDS), MAX_SLICE_SECONDS)
                 self._is_writing = False
                 self._respond(batch)
                 batch = Batch()
@@ -376,8 +403,6 @@ class Partition:
 
     def follow_clock(self) -> None:
         """Process what is due, and set the timer again, because the clock has been moved."""
-        if self._timer is not None:
-            self._timer.cancel()
         self._process_due()
 
     def halt(self) -> None:
@@ -461,9 +486,21 @@ class Partition:
                 if not waiting.done():
                     waiting.set_result(instance)
 
+    def _is_slice_over(self) -> bool:
+        return time.monotonic() - self._command_began_at > self._slice_seconds
+
+    def _is_command_overdue(self) -> bool:
+        return time.monotonic() - self._command_began_at > MAX_COMMAND_SECONDS
+
+    def _process_due_in_turn(self) -> None:
+        self._timer = None
+        self.time_sharing.run_soon(("due items", self.engine.state.partition), self._process_due)
+
     def _process_due(self) -> None:
         """Process the items that are due now."""
-        self._timer = None
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
         if self.is_frozen:
             return
         shortage = self._capacity.shortage
@@ -493,7 +530,7 @@ class Partition:
         if due is not None:
             delay = min(max(due - self._clock.read_ms(), 0) / 1000, MAX_TIMER_SECONDS)
             self._timer_due = due
-            self._timer = asyncio.get_running_loop().call_later(delay, self._process_due)
+            self._timer = asyncio.get_running_loop().call_later(delay, self._process_due_in_turn)
 
     def _stop_leading(self, batch: Batch) -> None:
         """Fail all waiting callers and workers, because this node no longer leads."""

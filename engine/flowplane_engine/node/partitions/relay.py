@@ -89,10 +89,19 @@ class Relay:
     def _carry_around(self, changed: Replica) -> None:
         for other in self._replicas.values():
             if other is not changed:
-                _carry(changed, other)
-                _carry(other, changed)
+                _carry_in_turn(changed, other)
+                _carry_in_turn(other, changed)
         self._changed.set()
         self._changed.clear()
+
+
+def _carry_in_turn(source: Replica, target: Replica) -> None:
+    """Requests may be as costly as commands, whereas a confirmation alone need not wait."""
+    partition = target.partition
+    if partition.accepts_commands and source.sent.get(target.id, 0) > target.state.received.get(source.id, 0):
+        partition.time_sharing.run_soon(("requests", source.id, target.id), partial(_carry, source, target))
+    else:
+        _carry(source, target)
 
 
 def _carry(source: Replica, target: Replica) -> None:

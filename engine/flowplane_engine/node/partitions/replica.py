@@ -130,6 +130,9 @@ class Replica:
         self._announce(*counts)
 
     def _take_snapshot_if_due(self, position: int) -> None:
+        if self.paging.copied_bytes:
+            self.snapshotting.record_written(self.paging.copied_bytes)
+            self.paging.copied_bytes = 0
         shortage = self._capacity.shortage
         if shortage is not Shortage.DISK_FULL:
             self.snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)

@@ -11,6 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Self
 
+from flowplane_engine.support.timeouts import expire_unless_stalled
+
 # nats-py needs aiohttp for websockets only. Not loading it saves 10 MB in every node.
 _has_aiohttp = "aiohttp" in sys.modules
 if not _has_aiohttp:
@@ -244,9 +246,13 @@ class LogClient:
         self._waiting[reply] = receive, done
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
         try:
-            async with asyncio.timeout(seconds):
-                await self._client.publish(subject, content, reply=reply, headers=headers)
-                await done
+            async with asyncio.timeout(None) as timeout:
+                timer = expire_unless_stalled(timeout, seconds)
+                try:
+                    await self._client.publish(subject, content, reply=reply, headers=headers)
+                    await done
+                finally:
+                    timer.cancel()
         except (OSError, TimeoutError, NatsError) as error:
             raise RequestFailed(f"no response: {type(error).__name__}") from error
         finally:

@@ -118,10 +118,11 @@ class Log:
             try:
                 await self.append_once(record)
             except (RequestFailed, LogUnavailable) as error:
+                # The time may have passed because this node has stood still, so the server gets a second attempt.
+                is_hopeless = bool(reason) and time.monotonic() - started_at > TIMEOUT_SECONDS
                 if reason != str(error):
                     reason = str(error)
                     logger.warning("log_append_failed partition=%d reason=%s", self.partition, reason)
-                is_hopeless = time.monotonic() - started_at > TIMEOUT_SECONDS
                 await self._connection.reset(is_hopeless=is_hopeless)
                 if is_hopeless:
                     raise LogUnavailable(f"the log server does not write: {error}") from error

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.view.history.tables.shared_values import measure_share
+
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Generator
@@ -14,7 +16,7 @@ _VALUE_BYTES: Final = "length(CAST(value AS BLOB))"
 # For each table with rows of an instance: the bytes that a row takes besides.
 _PARTS_OF_INSTANCES: Final = {
     "elements": "0",
-    "variables": _VALUE_BYTES,
+    "variables": measure_share("variables"),
     "variable_writes": "length(document) - 20",
     "incidents": "length(message)",
     "attempts": "length(message)",
@@ -31,7 +33,7 @@ _PARTS_BYTES: Final = " + ".join(
 # Each table with the bytes that deleting one of its rows frees, and the number of rows to read at once.
 _SOURCES: Final = (
     ("earlier_values", _VALUE_BYTES, 200),
-    ("large_values", _VALUE_BYTES, 8),
+    ("large_values", measure_share("large_values"), 8),
     ("instances", f"iif(state = 'active', 0, {2 * _ROW_BYTES} + {_PARTS_BYTES})", 200),
     ("messages", f"iif(state IN ('received', 'late', 'unmatched'), {_ROW_BYTES} + length(correlation_key), 0)", 2000),
     ("decision_instances", f"iif(instance IS NULL, {2 * _ROW_BYTES} + length(inputs) + length(rules), 0)", 500),

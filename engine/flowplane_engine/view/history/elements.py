@@ -6,9 +6,11 @@ import json
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.records import events as e
+from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.view.history.aggregates import Aggregates, Change
 from flowplane_engine.view.history.attachments import ADD_REFERENCES, ENCODED_MARK, list_references
+from flowplane_engine.view.history.copied_values import CopiedValues
 from flowplane_engine.view.history.definitions import Definitions, Role
 from flowplane_engine.view.history.end_order import EndOrder
 from flowplane_engine.view.history.jobs import JobHistory
@@ -46,9 +48,6 @@ _BEFORE_MIGRATION: Final = """
 SELECT e.flows, source.incoming_flows, target.incoming_flows
 FROM elements e CROSS JOIN steps source ON source.id = e.step CROSS JOIN steps target ON target.id = ?1
 WHERE e.key = ?2 AND e.step != ?1"""
-# The same transaction may have replaced the value already.
-_KEEP_WHOLE: Final = """
-REPLACE INTO large_values SELECT scope, name, ? FROM variables WHERE (instance, scope, name, size) = (?, ?, ?, ?)"""
 
 
 class Elements:
@@ -72,6 +71,7 @@ class Elements:
         self.writes = VariableWrites(database, partition, self.buffer, self.order)
         self.subscriptions = SubscriptionHistory(database)
         self.collections = OutputCollections(database, self)
+        self._copies = CopiedValues(database, self.buffer, self.collections, self.locate)
         self._sampler = TreeSampler(self.buffer.defer)
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
@@ -90,6 +90,7 @@ class Elements:
             e.TokenArrived: self._add_token,
             e.ElementLeft: self._leave,
             e.VariablesSet: self.set_variables,
+            e.VariablesCopied: self._copy_variables,
             e.VariableAppended: self.collections.append,
             e.LoopStarted: self.collections.start,
             e.LoopItemCompleted: self.collections.set_result,
@@ -263,8 +264,25 @@ class Elements:
         for name, value in variables.items():
             self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
             if len(value) > MAX_VALUE_BYTES:
-                self.buffer.defer(_KEEP_WHOLE, (str(value, "utf-8", "ignore"), instance, event.key, name, len(value)))
+                self.buffer.large_values[event.key, name] = str(value, "utf-8", "ignore"), instance, len(value)
         self._sampler.count(instance, noted_bytes + len(event.variables) + ROW_BYTES * len(variables))
+        if event.types:
+            self._change_types(instance, event.key, event.types)
+
+    def _copy_variables(self, event: e.VariablesCopied) -> None:
+        instance, _ = self.locate(event.key)
+        buffer = self.buffer
+        values = self._copies.read(event)
+        changed = {name: value for name, value in values.items() if event.values[name] != 0}
+        for name, (size, text, whole) in changed.items():
+            if REFERENCE_MARK in (whole or text):
+                self.note_references(instance, (whole or text).encode())
+            store = str if isinstance(event.values[name], bytes) else buffer.shared.refer_to
+            buffer.variables.append((instance, event.key, name, self.now, size, store(text)))
+            if size > MAX_VALUE_BYTES:
+                buffer.large_values[event.key, name] = whole and store(whole), instance, size
+        noted_bytes = self.writes.add_copies(event, values, instance, self.now)
+        self._sampler.count(instance, noted_bytes + sum(ROW_BYTES + value.size for value in changed.values()))
         if event.types:
             self._change_types(instance, event.key, event.types)
 

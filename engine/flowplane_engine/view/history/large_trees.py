@@ -13,6 +13,7 @@ from flowplane_engine.protocol.losses import LossKind
 from flowplane_engine.view.history.retention import delete_instances
 from flowplane_engine.view.history.sums.summing import keep_omitted_steps
 from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.shared_values import measure_parts
 from flowplane_engine.view.history.variable_writes import WRITE_BYTES, forget_writes
 
 if TYPE_CHECKING:
@@ -47,6 +48,7 @@ _TREE: Final = "(SELECT key FROM instances WHERE root = ?1 UNION ALL SELECT ?1)"
 _MEASURE: Final = f"""
 UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + length(CAST(value AS BLOB))) FROM variables WHERE instance IN {_TREE})
+    + {measure_parts(f"instance IN {_TREE}")}
     + (SELECT total({WRITE_BYTES}) FROM variable_writes WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + coalesce(length(message), 0)) FROM attempts WHERE instance IN {_TREE})
     + (SELECT total(size) FROM decision_instances WHERE instance IN {_TREE})

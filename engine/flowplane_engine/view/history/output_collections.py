@@ -16,7 +16,8 @@ from flowplane_engine.core.records.events import VariablesSet
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.variable_json import append_item, join, split_list
 from flowplane_engine.view.history.definitions import read_step_xml
-from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, SMALL_COLLECTION_BYTES
+from flowplane_engine.view.history.tables.shared_values import select_value
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, SMALL_COLLECTION_BYTES, StoredValue
 
 if TYPE_CHECKING:
     import sqlite3
@@ -31,8 +32,9 @@ _STORE_PART: Final = "REPLACE INTO collection_parts VALUES (?, ?, ?, ?, ?)"
 _KEEP_WHOLE: Final = f"""
 REPLACE INTO large_values SELECT scope, name, '[' || group_concat(results) || ']'
 FROM (SELECT * {_PARTS} ORDER BY number)"""
-_READ_LIST: Final = """
-SELECT v.size, coalesce(l.value, v.value) FROM variables v LEFT JOIN large_values l USING (scope, name)
+_READ_LIST: Final = f"""
+SELECT v.size, coalesce({select_value("l")}, {select_value("v")})
+FROM variables v LEFT JOIN large_values l USING (scope, name)
 WHERE (v.instance, v.scope, v.name) = (?, ?, ?)"""
 
 
@@ -113,6 +115,15 @@ class OutputCollections:
             elements.buffer.variables.append((instance, event.key, event.name, elements.now, new_size, text))
             write = VariablesSet(event.key, b"{}", event.key)
             elements.writes.add_unknown(write, event.name, new_size, instance, elements.now)
+
+    def read(self, key: int, step: int, names: set[str]) -> dict[str, StoredValue]:
+        """Return the collection that a scope is filling, if it has one of these names."""
+        if self._find_name(step) not in names or (collection := self._find(key)) is None:
+            return {}
+        parts = dict(self._execute(f"SELECT number, results {_PARTS}", (collection.instance, key)))
+        parts |= {number: b",".join(part) for number, part in collection.changed_parts.items()}
+        results = b",".join(parts[number] for number in sorted(parts))
+        return {collection.name: StoredValue.from_json(msgspec.Raw(b"[%b]" % results))}
 
     def migrate(self, key: int, step: int) -> None:
         """Give a collection the name that it has at its new step. The buffer must be empty."""

@@ -47,7 +47,7 @@ _BUFFERED_EVENTS: Final = frozenset(
     {
         *(e.AttachmentBegun, e.AttachmentDeleted),
         *(e.InstanceStarted, e.ElementEntered, e.TokenArrived, e.ElementLeft, e.VariablesSet),
-        *(e.LoopStarted, e.LoopItemCompleted),
+        *(e.VariablesCopied, e.LoopStarted, e.LoopItemCompleted),
         *(e.JobCreated, e.JobActivated, e.WaitEnded),
         *(e.TimerStarted, e.MessageSubscribed, e.SignalSubscribed, e.ConditionSubscribed, e.RemoteSubscribed),
         *(e.MessagePublished, e.MessageCorrelated, e.MessageReturned, e.MessageExpired),

@@ -5,6 +5,7 @@ Most of a write's cost is in the indexes of what is open. A row that ends within
 
 from __future__ import annotations
 
+from collections import defaultdict
 from functools import cache
 from itertools import chain
 from operator import attrgetter
@@ -14,6 +15,7 @@ import msgspec
 from msgspec.structs import astuple
 
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.shared_values import SharedValues, select_value
 
 if TYPE_CHECKING:
     import sqlite3
@@ -106,10 +108,14 @@ _END_INSTANCES: Final = """
 INSERT INTO instances (key, state, ended_at) VALUES {} ON CONFLICT (key) DO UPDATE
 SET state = excluded.state, ended_at = excluded.ended_at"""
 _DELETE_WAITS: Final = "DELETE FROM waits WHERE key IN (SELECT value FROM json_each(?))"
-_SET_VARIABLES: Final = """
-INSERT INTO variables VALUES {} ON CONFLICT (instance, scope, name) DO UPDATE
+_SET_VARIABLES: Final = f"""
+INSERT INTO variables VALUES {{}} ON CONFLICT (instance, scope, name) DO UPDATE
 SET changed_at = excluded.changed_at, size = excluded.size, value = excluded.value
-WHERE value != excluded.value OR size != excluded.size"""
+WHERE size != excluded.size OR (value != excluded.value AND {select_value()} != {select_value("excluded")})"""
+# The same transaction may have replaced the value already.
+_KEEP_WHOLE: Final = """
+INSERT INTO large_values SELECT scope, name, ?3 FROM variables
+WHERE (instance, scope, name, size) = (?4, ?1, ?2, ?5) AND ?3 NOT NULL"""
 
 
 class RowBuffer:
@@ -118,6 +124,7 @@ class RowBuffer:
     Attributes:
         instances, waits, writes: new rows.
         elements: new rows, and those of `read_ending`. None has an incident, or a wait that would stay in the table.
+        large_values: by scope and name, the whole text if it is known, the instance and the size.
         ending_waits: owner and name of each stored wait that will be deleted.
         instance_ends: key, state and time for each stored instance that has ended.
     """
@@ -127,6 +134,10 @@ class RowBuffer:
         self.elements: dict[int, ElementRow] = {}
         self.waits: dict[int, WaitRow] = {}
         self.variables: list[tuple[int | None, int, str, int, int, str]] = []
+        self.large_values: dict[tuple[int, str], tuple[str | None, int | None, int]] = {}
+        self.shared = SharedValues(database)
+        self._variables_by_scope: dict[int, dict[str, tuple[int, str]]] = defaultdict(dict)
+        self._indexed_variables = 0
         self.writes: list[tuple[Any, ...]] = []
         self.ending_waits: dict[int, tuple[int, str]] = {}
         self.instance_ends: list[tuple[int, str, int]] = []
@@ -142,6 +153,13 @@ class RowBuffer:
             self._ending.add(key)
             if wait is not None:
                 self.ending_waits[wait] = key, name
+
+    def find_variables(self, scope: int) -> dict[str, tuple[int, str]]:
+        """Return the size and value of a scope's buffered variables. The caller may add those that it has read."""
+        for _, its_scope, name, _, size, value in self.variables[self._indexed_variables :]:
+            self._variables_by_scope[its_scope][name] = size, value
+        self._indexed_variables = len(self.variables)
+        return self._variables_by_scope[scope]
 
     def add_wait(self, row: WaitRow) -> None:
         """Add a job, a timer or a subscription."""
@@ -175,10 +193,18 @@ class RowBuffer:
         if self.variables:
             self._write(_SET_VARIABLES, self.variables)
             self.variables.clear()
+        self._variables_by_scope.clear()
+        self._indexed_variables = 0
 
     def store(self) -> None:
         """Bring the tables up to date."""
         self.store_history()
+        for place, row in self.large_values.items():
+            # Unlike a REPLACE, this runs the trigger that counts the uses of shared parts.
+            self._execute("DELETE FROM large_values WHERE scope = ? AND name = ?", place)
+            self._execute(_KEEP_WHOLE, (*place, *row))
+        self.large_values.clear()
+        self.shared.release()
         if self.writes:
             self._write(_ADD_WRITES, self.writes)
             self.writes.clear()

@@ -5,17 +5,17 @@ from __future__ import annotations
 import zlib
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.languages.variable_json import join
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.history.tables.step_tables import SHORT_BYTES
-from flowplane_engine.view.history.tables.values import store_value
+from flowplane_engine.view.history.tables.values import StoredValue, store_value
 
 if TYPE_CHECKING:
     import sqlite3
 
-    import msgspec
-
-    from flowplane_engine.core.records.events import VariablesSet
+    from flowplane_engine.core.records.events import VariablesCopied, VariablesSet
     from flowplane_engine.view.history.end_order import EndOrder
     from flowplane_engine.view.history.row_buffer import RowBuffer
 
@@ -83,6 +83,19 @@ class VariableWrites:
                 encoded = long_values = None
         return self._append(event, encoded, long_values, size, instance, now)
 
+    def add_copies(self, event: VariablesCopied, values: dict[str, StoredValue], instance: int | None, now: int) -> int:
+        """Like `add`, for values that come from the tables."""
+        long = {name: (it.size, compute_checksum(it.text)) for name, it in values.items() if it.size > SHORT_BYTES}
+        written = {name: it for name, it in event.values.items() if isinstance(it, bytes)}
+        encoded = join(
+            {name: msgspec.Raw(written.get(name) or it.text) for name, it in values.items() if name not in long}
+        )
+        long_values = to_json(long) if long else None
+        size = len(encoded) + len(long_values or "")
+        if size > _MAX_WRITE_BYTES:
+            return self._append(event, None, None, size, instance, now)
+        return self._append(event, encoded, long_values, size, instance, now)
+
     def add_unknown(self, event: VariablesSet, name: str, size: int, instance: int | None, now: int) -> None:
         """Note a write of a long value that is not kept. No value has a negative checksum."""
         long_values = to_json({name: (size, -1)})
@@ -90,7 +103,7 @@ class VariableWrites:
 
     def _append(
         self,
-        event: VariablesSet,
+        event: VariablesSet | VariablesCopied,
         encoded: bytes | None,
         long_values: str | None,
         size: int,

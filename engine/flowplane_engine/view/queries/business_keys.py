@@ -13,11 +13,12 @@ from typing import Any, Final
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.schemas import Incident, Instance
 from flowplane_engine.view.queries.variable_filters import compile_value_test
 
-OWN_VALUE: Final = "SELECT value FROM variables WHERE (instance, scope, name) = (?1, ?1, ?2)"
+OWN_VALUE: Final = f"SELECT {select_value()} FROM variables WHERE (instance, scope, name) = (?1, ?1, ?2)"
 _IDENTITY: Final = "SELECT process_id, id FROM instances LEFT JOIN business_ids ON instance = key WHERE key = ?"
 _CALLER: Final = "SELECT c.instance FROM instances i CROSS JOIN elements c ON c.key = i.caller WHERE i.key = ?"
 _OF_PROCESSES: Final = """
@@ -84,7 +85,7 @@ def select_by_business_key(request: ViewRequest, key: str) -> tuple[str, list[An
     hint = max(re.findall("[A-Za-z0-9-]+", key), key=len, default="")
     for path, ids in processes.items():
         name, *members = split_path(path)
-        within = "instr(value, ?) AND key_at(value, ?) = ?", [hint, path, key]
+        within = f"instr({select_value()}, ?) AND key_at({select_value()}, ?) = ?", [hint, path, key]
         test, tested = within if members else compile_key_test(key)
         queries.append(_OF_PROCESSES.format(test))
         values += name, *tested, to_json(ids)

@@ -11,6 +11,7 @@ from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
 from flowplane_engine.view.queries import schemas
 from flowplane_engine.view.queries.business_keys import show_identity
@@ -38,7 +39,8 @@ SELECT e.key, e.parent AS parent_key, s.element_id, s.name AS element_name, s.ki
     (SELECT max(key) FROM instances WHERE caller = e.key) AS called_instance_key
 FROM elements e CROSS JOIN steps s ON s.id = e.step WHERE e.key = ?"""
 _VARIABLE: Final = f"""
-SELECT v.name, v.value, v.size, v.size > {MAX_VALUE_BYTES} AS is_cut_off, v.changed_at, v.scope AS scope_key,
+SELECT v.name, {select_value("v")} AS value, v.size,
+    v.size > {MAX_VALUE_BYTES} AS is_cut_off, v.changed_at, v.scope AS scope_key,
     v.scope != v.instance AS is_local, s.element_id, s.name AS element_name, e.ended_at IS NULL AS is_open,
     (SELECT type FROM variable_types y WHERE (y.instance, y.scope, y.name) = (v.instance, v.scope, v.name)) AS type,
     s.definition IN camunda7_models AS is_camunda7

@@ -8,17 +8,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_shared.conditions import InvalidCondition, VariableCondition, parse_condition
 
 if TYPE_CHECKING:
     import sqlite3
 
+_TEXT: Final = select_value()
 _IS_RUNNING: Final = "(SELECT state FROM instances WHERE key = instance) = 'active'"
-_VALUES: Final = """
+_VALUES: Final = f"""
 SELECT DISTINCT substr(CASE WHEN ?1 = '$' THEN value WHEN json_type(value, ?1) IN ('true', 'false')
     THEN json_type(value, ?1) ELSE json_quote(json_extract(value, ?1)) END, 1, 200)
-FROM variables WHERE instance = ?2 AND +name = ?3
-    AND CASE WHEN ?1 = '$' THEN 1 WHEN json_valid(value) THEN json_type(value, ?1) IS NOT NULL END LIMIT 5"""
+FROM (SELECT {select_value()} AS value FROM variables WHERE instance = ?2 AND +name = ?3)
+WHERE CASE WHEN ?1 = '$' THEN 1 WHEN json_valid(value) THEN json_type(value, ?1) IS NOT NULL END LIMIT 5"""
 
 
 def read_condition(text: str) -> VariableCondition:
@@ -49,8 +51,7 @@ def compile_value_test(forms: list[str]) -> tuple[str, list[Any]]:
     """Return the condition that a whole variable is one of these JSON texts, which an index answers, and its values."""
     marks = ", ".join("?" * len(forms))
     starts = ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
-    # Without the plus, SQLite substitutes a single form for `value` in the indexed expression, and loses the index.
-    return f"{INDEXED_VALUE} IN ({starts}) AND +value IN ({marks})", forms * 2
+    return f"{INDEXED_VALUE} IN ({starts}) AND {_TEXT} IN ({marks})", forms * 2
 
 
 def excludes_any(database: sqlite3.Connection, condition: VariableCondition) -> bool:
@@ -66,7 +67,7 @@ def count_other_types(database: sqlite3.Connection, condition: VariableCondition
         types = "'text'"
     else:
         types = "'integer', 'real'"
-    test = f"CASE WHEN json_valid(value) THEN json_type(value, ?) END IN ({types})"
+    test = f"CASE WHEN json_valid({_TEXT}) THEN json_type({_TEXT}, ?) END IN ({types})"
     query = f"SELECT count(DISTINCT instance) FROM variables WHERE name = ? AND {test} AND {_IS_RUNNING}"
     return int(database.execute(query, (condition.variable, _to_json_path(condition))).fetchone()[0])
 
@@ -81,7 +82,7 @@ def _compile(condition: VariableCondition) -> tuple[str, list[Any]]:
     json_path = _to_json_path(condition)
     test, values = _compile_test(condition)
     # A value that was cut off is not valid JSON.
-    member = "SELECT json_type(value, ?) AS type, json_extract(value, ?) AS member WHERE json_valid(value)"
+    member = f"SELECT json_type({_TEXT}, ?) AS type, json_extract({_TEXT}, ?) AS member WHERE json_valid({_TEXT})"
     return f"name = ? AND EXISTS (SELECT 1 FROM ({member}) WHERE {test})", [name, json_path, json_path, *values]
 
 

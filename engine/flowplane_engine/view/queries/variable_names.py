@@ -13,6 +13,7 @@ from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.protocol.types import Input, Key, PageQuery, about
 from flowplane_engine.support.key_paths import split_path
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import store_value
 from flowplane_engine.view.queries.business_keys import (
     OWN_VALUE,
@@ -37,8 +38,8 @@ _ALL_NAMES: Final = """
 WITH RECURSIVE names (it) AS (SELECT min(name) FROM variables
     UNION ALL SELECT (SELECT min(name) FROM variables WHERE name > it) FROM names WHERE it NOT NULL LIMIT 2000)
 SELECT it FROM names WHERE it NOT NULL"""
-_SAMPLES: Final = """
-SELECT name, value FROM variables WHERE rowid IN (
+_SAMPLES: Final = f"""
+SELECT name, {select_value()} FROM variables WHERE rowid IN (
     SELECT max(rowid) FROM variables WHERE instance IN (SELECT it.value FROM json_each(?) it)
     GROUP BY +name LIMIT 2000)"""
 _IN_PROCESS: Final = "? IN ('', (SELECT process_id FROM instances WHERE key = instance))"

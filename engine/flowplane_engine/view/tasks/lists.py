@@ -13,6 +13,7 @@ from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.support.key_paths import clean_path, split_path
 from flowplane_engine.support.times import to_datetime, to_ms
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.task_inboxes import NEVER, Inbox
 from flowplane_engine.view.queries.business_keys import read_business_key
 from flowplane_engine.view.queries.listing import Listing, convert_items
@@ -35,9 +36,10 @@ _IN_USE: Final = """
 SELECT quote(value) FROM json_each(?) WHERE EXISTS (SELECT 1 FROM task_inboxes WHERE inbox = value)"""
 _STEP: Final = "(SELECT step FROM user_tasks WHERE key = task)"
 # The first value lists each process that has chosen a business key, with the key's variable and path.
-_HAS_TEXT: Final = """EXISTS (
+_HAS_TEXT: Final = f"""EXISTS (
 SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = task AND (contains_text(coalesce(
-    (SELECT key_at(v.value, json_extract(chosen.value, '$[1]')) FROM json_each(?) chosen CROSS JOIN variables v
+    (SELECT key_at({select_value("v")}, json_extract(chosen.value, '$[1]'))
+        FROM json_each(?) chosen CROSS JOIN variables v
         ON (v.instance, v.scope, v.name) = (t.instance, t.instance, json_extract(chosen.value, '$[0]'))
         WHERE chosen.key = s.process_id),
     (SELECT id FROM business_ids WHERE instance = t.instance)

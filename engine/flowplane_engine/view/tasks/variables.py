@@ -13,6 +13,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.task_forms import ModelForm, describe_unlinked
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.scopes import name_scopes
@@ -22,8 +23,8 @@ from flowplane_engine.view.queries.step_details.variables import VariableHistory
 _FORM: Final = f"""
 SELECT {FORM_KEY}, form_id, coalesce(external_form, form_key), s.definition, sd.element_id
 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step CROSS JOIN step_details sd ON sd.id = s.id WHERE t.key = ?"""
-_IN_SCOPE: Final = """
-SELECT name, value FROM variables WHERE instance = ?1 AND scope = ?2
+_IN_SCOPE: Final = f"""
+SELECT name, {select_value()} FROM variables WHERE instance = ?1 AND scope = ?2
     AND (?3 = '[]' OR +name IN (SELECT it.value FROM json_each(?3) it)) LIMIT 100"""
 
 

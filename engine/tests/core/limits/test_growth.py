@@ -49,7 +49,7 @@ def test_an_open_document_equals_its_text_after_any_writes(text):
     for size in (0, *random.choices(range(3), k=100)):
         assert (bytes(document), len(document)) == (text, len(text))
         if random.random() < 0.5:
-            assert document.decode()[0] == json.loads(text)
+            assert {name: document.decode(name)[0] for name in document.fields} == json.loads(text)
         names = random.sample(["a", "ä", 'say "b"', "", *map(str, range(20))], size)
         patch = json.dumps({name: "x" * random.randrange(9) for name in names}, separators=",:", ensure_ascii=False)
         document.write(patch.encode())

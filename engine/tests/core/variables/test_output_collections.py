@@ -7,7 +7,6 @@ import pytest
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
-from flowplane_engine.core.variables import output_collections
 from flowplane_engine.node.gateway.calls.user_task_rows import list_variables
 from tests.conformance.variable_models import keys_of, play, set_local
 from tests.core.scenario import Scenario
@@ -80,14 +79,15 @@ def test_a_worker_gets_a_large_one_whether_or_not_it_names_it():
     assert json.loads(scenario.engine.job_variables(job, {"votes"})) == {"votes": ["x" * 300_000, None]}
 
 
-@pytest.mark.parametrize(("inputs", "is_copied"), [({}, False), ({"n": "=count(votes)"}, True)])
-def test_a_large_one_is_copied_only_to_a_process_that_reads_it(inputs, is_copied, monkeypatch):
-    monkeypatch.setattr(output_collections, "MAX_COPIED_BYTES", 1)
-    monkeypatch.setattr(output_collections, "FEW_ITEMS", 1)
-    child = b.process(b.start(), service_task("child", inputs=inputs), process_id="called")
-    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=EACH)))
+@pytest.mark.parametrize("common_format", [6, 7])
+def test_a_called_process_gets_a_large_one_although_it_does_not_name_it(common_format):
+    each = b.loop("=for i in 1..30 return i", "item", "votes", "=answer", sequential=True)
+    child = b.process(b.start(), service_task("child"), process_id="called")
+    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)))
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
     scenario.start()
-    assert ("votes" in scenario.complete("child")) == is_copied
+    scenario.complete("child", {"answer": "x" * 200_000})
+    assert scenario.complete("child")["votes"] == ["x" * 200_000, *[None] * 29]
 
 
 def test_the_log_takes_little_for_each_item_of_a_large_activity():
@@ -105,13 +105,6 @@ def test_an_event_subprocess_that_watches_it_adds_no_result():
     watch = b.event_subprocess("watch", b.start("seen", b.condition("=count(all) > 0"), False))
     scenario, key = play(b.ad_hoc("tools", [b.task("a")], [watch], active='=["a"]', results="all", result="=1"))
     assert scenario.results[key] == {"all": [1]}
-
-
-def test_it_does_not_vanish_from_the_later_of_a_few_sequential_calls(monkeypatch):
-    monkeypatch.setattr(output_collections, "MAX_COPIED_BYTES", 100)
-    scenario, _ = play(b.call("call", "called", loop=EACH))
-    scenario.complete("child", {"answer": "x" * 100})
-    assert scenario.complete("child")["votes"] == ["x" * 100, None]
 
 
 def test_many_sequential_calls_do_not_each_log_a_large_one():

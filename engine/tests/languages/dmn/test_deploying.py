@@ -21,7 +21,9 @@ def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
     monkeypatch.setattr(
         files, "read_file", lambda *it, **options: threads.append(threading.get_ident()) or read_file(*it, **options)
     )
-    calls = DeploymentCalls(SimpleNamespace(engine=Engine(), host=StaticHost(), submit=submit))
+    calls = DeploymentCalls(
+        SimpleNamespace(take_turn=lambda _: asyncio.sleep(0), engine=Engine(), host=StaticHost(), submit=submit)
+    )
     request = gateway.DeployResourceRequest(resources=[gateway.Resource(name="a.dmn", content=DISCOUNT)])
     for _ in range(2):
         assert asyncio.run(calls.deploy_resources(request)).deployments[0].decision.version == 1

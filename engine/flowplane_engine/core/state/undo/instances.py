@@ -11,6 +11,7 @@ from flowplane_engine.core.state.state import HOUR_MS
 from flowplane_engine.core.state.undo.entries import call, plan_attribute, restore_entry
 from flowplane_engine.core.state.undo.waits import put_back
 from flowplane_engine.core.tables.instances import NO_INSTANCES
+from flowplane_engine.languages.variable_json import join
 
 if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
@@ -157,6 +158,11 @@ def _plan_variables(state: State, event: e.VariablesSet) -> Undo:
     return _restore_variables, instance, saved, instance.types if event.types else None
 
 
+def _plan_copies(state: State, event: e.VariablesCopied) -> Undo:
+    """What a write replaces depends only on its names."""
+    return _plan_variables(state, e.VariablesSet(event.key, join(dict.fromkeys(event.values)), types=event.types))
+
+
 def _plan_appending(state: State, event: e.VariableAppended) -> Undo:
     """Only the list's length is saved. A copy for each item would fill the memory."""
     instance = state.instances[event.key]
@@ -212,6 +218,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.ListeningChanged: _plan_field("listening"),
     e.ListenersAdvanced: _plan_field("listening"),
     e.VariablesSet: _plan_variables,
+    e.VariablesCopied: _plan_copies,
     e.VariableAppended: _plan_appending,
     e.BranchEnded: _plan_field("branch_ended_at"),
     e.LoopStarted: _plan_field("loop"),

@@ -69,6 +69,8 @@ class DeploymentCalls:
                 raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
         partition = self._partition
         checked = await self._check_tables(files, choice)
+        if checked:
+            await partition.take_turn("checked deployment")
         return await partition.submit(
             partition.engine.deploy, files, partition.host.find_common_format(), checked, preview_id, choice
         )

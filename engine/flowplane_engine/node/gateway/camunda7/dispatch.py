@@ -8,6 +8,7 @@ import msgspec
 
 from flowplane_engine.node.gateway.camunda7 import commands, external_tasks, instances
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
+from flowplane_engine.node.gateway.work_kinds import classify_job, classify_start
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -33,4 +34,9 @@ _decode = msgspec.msgpack.Decoder(commands.Command).decode
 async def run_call(partition: Partition, call: Camunda7Call) -> Found:
     """Return the result of the call's command."""
     command = _decode(call.command)
+    if isinstance(command, commands.Start):
+        kind = classify_start(command.process_id, command.process_key, call.variables)
+    else:
+        kind = classify_job(partition, call.key)
+    await partition.take_turn((type(command), kind))
     return Found(await _HANDLERS[type(command)](partition, call, command))

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.protocol.erasures import make_digest
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.attachments import select_ids
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.topics import hash_key, split_topic
 from flowplane_engine.view.monitors.event_steps import locate_key
 
@@ -114,8 +115,8 @@ class Search:
             yield [key for key, text, time in used if self.names(text, time)]
         for process_id, path in self._variable_keys:
             name, *members = split_path(path)
-            query = f"""{root}, value, changed_at FROM instances NOT INDEXED CROSS JOIN variables
-                ON (instance, scope, name) = (key, key, ?) WHERE process_id = ? AND {self._may_match("value")}"""
+            query = f"""{root}, {select_value()}, changed_at FROM instances NOT INDEXED CROSS JOIN variables
+                ON (instance, scope, name) = (key, key, ?) WHERE process_id = ? AND {self._may_match(select_value())}"""
             for rows in _scan(database, "key", query, (name, process_id)):
                 yield [key for _, key, it, time in rows if self.names(find_key(it, members), time, (process_id, path))]
 

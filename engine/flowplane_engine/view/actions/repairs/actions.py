@@ -11,6 +11,7 @@ from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.types import Key, about
 from flowplane_engine.protocol.variable_changes import VariableChange
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import store_value
 from flowplane_engine.view.node_client import commands
 
@@ -249,7 +250,7 @@ class SetVariables(VariableAction, tag="set_variables", kw_only=True):
         """See `Action`."""
         if self.expressions:
             return UNCONFIRMED_CHANGE
-        query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
+        query = f"SELECT {select_value()} FROM variables WHERE instance = ? AND scope = ? AND name = ?"
         for name, value in self.variables.items():
             if database.execute(query, (instance, self.scope_key or instance, name)).fetchone() != (
                 store_value(value),

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from flowplane_engine.view.feeds.journal import Feed, Page
 from flowplane_engine.view.feeds.rows.journal import SOURCES, RowJournal
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, read_rows
+from flowplane_engine.view.history.tables.shared_values import select_value
 
 if TYPE_CHECKING:
     import sqlite3
@@ -39,7 +40,8 @@ SELECT 'incident' AS record, r.key, {_INSTANCE}, {PLACE}, r.owner AS scope_key, 
     CASE WHEN r.ended_at IS NULL THEN 'active' ELSE 'resolved' END AS state, r.raised_at AS started_at, r.ended_at
 FROM incidents r {_JOIN_INSTANCE} {JOIN_PLACE.format(step="r.step")} WHERE r.key = ?""",
     "variables": f"""
-SELECT 'variable' AS record, {_INSTANCE}, {_PROCESS}, r.scope AS scope_key, r.name, r.value, r.changed_at
+SELECT 'variable' AS record, {_INSTANCE}, {_PROCESS}, r.scope AS scope_key, r.name,
+    {select_value("r")} AS value, r.changed_at
 FROM variables r {_JOIN_INSTANCE} {_JOIN_DEFINITION} WHERE r.rowid = ?""",
 }
 _NEXT_ROWS: Final = f"""

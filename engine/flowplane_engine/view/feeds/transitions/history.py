@@ -10,6 +10,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.view.feeds.transitions.journal import Note
+from flowplane_engine.view.history.tables.shared_values import select_value
 
 if TYPE_CHECKING:
     import sqlite3
@@ -20,8 +21,9 @@ SELECT key, parent, step, started_at, coalesce(completed_at, ended_at),
     CASE WHEN completed_at THEN 'completed' ELSE state END, key + end_distance, end_rank
 FROM elements WHERE instance = ? ORDER BY key"""
 _INCIDENTS: Final = "SELECT key, owner, step, raised_at, ended_at FROM incidents WHERE instance = ?"
-_VARIABLES: Final = """
-SELECT v.scope, e.step, v.changed_at, v.name, v.value FROM variables v CROSS JOIN elements e ON e.key = v.scope
+_VARIABLES: Final = f"""
+SELECT v.scope, e.step, v.changed_at, v.name, {select_value("v")}
+FROM variables v CROSS JOIN elements e ON e.key = v.scope
 WHERE v.instance = ?"""
 
 

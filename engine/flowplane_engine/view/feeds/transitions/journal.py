@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.view.feeds.journal import COPIED, Journal
 from flowplane_engine.view.history.large_trees import ON_SHORTENING
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import SMALL_COLLECTION_BYTES
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ _SET: Final = """
 DELETE FROM transitions WHERE instance = new.instance AND key = new.scope AND time = new.changed_at AND name = new.name;
 """ + _NOTE.format(
     "'set', new.instance, new.scope, (SELECT step FROM elements WHERE key = new.scope), new.changed_at, new.name, "
-    "new.value"
+    f"{select_value('new')}"
 )
 _COUNT_LOSS: Final = f"""
 UPDATE transition_positions SET lost_count = lost_count + 1

@@ -11,7 +11,14 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
-from flowplane_engine.view.history.tables import search_tables, step_tables, sum_tables, task_inboxes, task_tables
+from flowplane_engine.view.history.tables import (
+    search_tables,
+    shared_values,
+    step_tables,
+    sum_tables,
+    task_inboxes,
+    task_tables,
+)
 from flowplane_engine.view.history.tables.gaps import MAX_GAPS
 
 if TYPE_CHECKING:
@@ -155,6 +162,7 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM passed_business_ids WHERE instance = old.key; END""",
         ),
     ),
+    60: Migration(shared_values.TABLES, statements=shared_values.STATEMENTS),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -13,6 +13,20 @@ MAX_VALUE_BYTES: Final = 64 * 1024
 # Up to this size, the history and the exports have each value of an output collection that is being filled.
 SMALL_COLLECTION_BYTES: Final = 1024
 _STRING: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"')
+
+
+class StoredValue(NamedTuple):
+    """A value's size in the engine, its text for `variables`, and that for `large_values` if it has one."""
+
+    size: int
+    text: str
+    whole: str | None = None
+
+    @classmethod
+    def from_json(cls, value: msgspec.Raw) -> StoredValue:
+        """Return a value of the log as it is stored."""
+        whole = str(value, "utf-8", "ignore") if len(value) > MAX_VALUE_BYTES else None
+        return cls(len(value), store_value(value), whole)
 
 
 def compact_json(text: str) -> str:

@@ -13,7 +13,7 @@ import msgspec
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
 from flowplane_engine.protocol.searches.operators import read_text
 from flowplane_engine.view.queries.searches.operators import TEXT, Bindings, FieldFilter, all_of, compare
-from flowplane_engine.view.queries.searches.variables import by_variables
+from flowplane_engine.view.queries.searches.variables import STORED_TEXT, by_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.view.queries.searches.resource import ResultMember
@@ -22,7 +22,8 @@ _WILDCARDS: Final = {"%": "*", "_": "?", "\\%": "%", "\\_": "_", "\\\\": "\\\\",
 _ORDERS: Final = {"gt": ">", "gteq": ">=", "lt": "<", "lteq": "<="}
 # A value that the history has cut off is not valid JSON.
 _VALUE_OF_TYPES: Final = (
-    "CASE WHEN NOT json_valid(v.value) THEN NULL WHEN json_type(v.value) IN ({}) THEN json_extract(v.value, '$') END"
+    f"CASE WHEN NOT json_valid({STORED_TEXT}) THEN NULL "
+    f"WHEN json_type({STORED_TEXT}) IN ({{}}) THEN json_extract({STORED_TEXT}, '$') END"
 )
 _TEXT_VALUE: Final = _VALUE_OF_TYPES.format("'text'")
 _NUMBER_VALUE: Final = _VALUE_OF_TYPES.format("'integer', 'real'")

@@ -23,6 +23,7 @@ from flowplane_engine.protocol.searches.operators import (
 )
 from flowplane_engine.protocol.spreading import VARIABLE_PARTITION_SHIFT, VARIABLE_PATH
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare
@@ -35,13 +36,14 @@ if TYPE_CHECKING:
 
 # What a search shows of a value, unless it asks for all.
 PREVIEW_LENGTH: Final = 8191
+STORED_TEXT: Final = select_value("v")
 _LARGE: Final = "FROM large_values l WHERE l.scope = v.scope AND l.name = v.name"
 _PARTS: Final = "FROM collection_parts p WHERE p.instance = v.instance AND p.scope = v.scope AND p.name = v.name"
 _COLLECTED: Final = f"SELECT '[' || group_concat(results) || ']' FROM (SELECT results {_PARTS} ORDER BY number)"
 _VALUE: Final = f"""compact_json(CASE WHEN v.size > {MAX_VALUE_BYTES}
-    THEN coalesce(({_COLLECTED}), (SELECT l.value {_LARGE}), v.value) ELSE v.value END)"""
+    THEN coalesce(({_COLLECTED}), (SELECT {select_value("l")} {_LARGE}), {STORED_TEXT}) ELSE {STORED_TEXT} END)"""
 _IS_CUT: Final = f"v.size > {MAX_VALUE_BYTES} AND NOT EXISTS (SELECT 1 {_LARGE}) AND NOT EXISTS (SELECT 1 {_PARTS})"
-_IS_LONG: Final = f"v.size > {PREVIEW_LENGTH} AND length(compact_json(v.value)) > {PREVIEW_LENGTH}"
+_IS_LONG: Final = f"v.size > {PREVIEW_LENGTH} AND length(compact_json({STORED_TEXT})) > {PREVIEW_LENGTH}"
 _START: Final = INDEXED_VALUE.replace("value", "v.value")
 
 # The log has no key for a variable. So it is made of the scope's partition, the low bits of the scope's key, and the
@@ -96,7 +98,7 @@ def _has_value(texts: list[str], values: Bindings) -> str:
     if scalars:
         listed = f"FROM json_each({values.add(msgspec.json.encode(scalars).decode())})"
         starts = f"likelihood({_START} IN (SELECT {INDEXED_VALUE} {listed}), 0.0001)"
-        tests.append(f"{starts} AND v.value IN (SELECT value {listed})")
+        tests.append(f"{starts} AND {STORED_TEXT} IN (SELECT value {listed})")
     return any_of(tests)
 
 
@@ -123,7 +125,7 @@ def by_variables(within: str, *, differs_if_missing: bool = False) -> FieldFilte
 
 
 # A cursor holds the value that it is sorted by.
-_WHOLE: Final = ResultMember(_VALUE, str, _compare_value, order="substr(v.value, 1, 200)")
+_WHOLE: Final = ResultMember(_VALUE, str, _compare_value, order=f"substr({STORED_TEXT}, 1, 200)")
 _IS_PREVIEW: Final = flag(f"v.size > {MAX_VALUE_BYTES} OR {_IS_LONG}")
 VARIABLES: Final = Searchable(
     "variable",
@@ -139,7 +141,7 @@ VARIABLES: Final = Searchable(
     },
 )
 _PREVIEW: Final = ResultMember(
-    "v.value", lambda value: compact_json(value)[:PREVIEW_LENGTH], _compare_value, order=_WHOLE.order
+    STORED_TEXT, lambda value: compact_json(value)[:PREVIEW_LENGTH], _compare_value, order=_WHOLE.order
 )
 _PREVIEWS: Final = replace(VARIABLES, members={**VARIABLES.members, "value": _PREVIEW, "isTruncated": _IS_PREVIEW})
 

@@ -12,6 +12,7 @@ from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.history.tables.gaps import list_gaps, overlaps
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, store_value
 from flowplane_engine.view.history.variable_writes import compute_checksum
 from flowplane_engine.view.queries.scopes import name_scopes
@@ -35,13 +36,13 @@ _WRITES: Final = """
 SELECT number, last_key, scope, source, written_at, document, long_values FROM variable_writes
 WHERE instance = ? AND scope IN (SELECT value FROM json_each(?)) AND document NOT NULL ORDER BY number"""
 _PERIOD: Final = "SELECT started_at, ended_at, key + end_distance FROM elements WHERE key = ?"
-_LONG: Final = "SELECT value FROM {} WHERE (instance, scope, name, size) = (?1, ?2, ?3, ?4)"
+_LONG: Final = f"SELECT {select_value('v')} FROM {{}} v WHERE (instance, scope, name, size) = (?1, ?2, ?3, ?4)"
 _UNCHANGED: Final = (
-    "SELECT name, size, iif(changed_at < ?, value, NULL) FROM variables WHERE instance = ? AND scope = ?"
+    f"SELECT name, size, iif(changed_at < ?, {select_value()}, NULL) FROM variables WHERE instance = ? AND scope = ?"
 )
-_WHOLE: Final = """
-SELECT l.value FROM variables v CROSS JOIN large_values l USING (scope, name)
-WHERE (v.instance, v.scope, v.name, v.size, v.value) = (?1, ?1, ?2, ?3, ?4)"""
+_WHOLE: Final = f"""
+SELECT {select_value("l")} FROM variables v CROSS JOIN large_values l USING (scope, name)
+WHERE (v.instance, v.scope, v.name, v.size, {select_value("v")}) = (?1, ?1, ?2, ?3, ?4)"""
 # A value's size, with its text or its checksum. None stands for an unknown one.
 _Value: TypeAlias = tuple[int, str | int] | None
 

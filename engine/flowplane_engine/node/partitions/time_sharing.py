@@ -1,0 +1,176 @@
+"""Shares the node's one thread among calls, due items and the requests of other partitions.
+
+Work starts only while the present turn of the event loop has time left, so that heartbeats, appends and responses go
+on during a burst. Other work waits in a queue for its kind, such as the starts of one process, and the queues get
+equal shares of the time. A response takes several turns, so only cheap work runs for a moment after a full turn.
+
+The time is that of the clock and not of the CPU, because that is what other nodes and clients wait for.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import heapq
+import time
+from collections import deque
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.node.errors import Overloaded
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable
+
+TURN_SECONDS: Final = 0.02
+_CHEAP_SECONDS: Final = 0.003
+# The pause after a full turn, as a share of that turn.
+_PAUSE_SHARE: Final = 0.1
+_MAX_PAUSE_SECONDS: Final = 0.05
+# A longer time rather says that the machine has stood still.
+_MAX_COST_SECONDS: Final = 0.5
+_MIN_COST_SECONDS: Final = 0.0001
+_MAX_KINDS: Final = 1000
+MAX_WAITING: Final = 10_000
+# The node that has forwarded a call waits longer, so the client learns that nothing was done.
+MAX_WAIT_SECONDS: Final = 25.0
+
+
+@dataclass(slots=True)
+class _Queue:
+    """The waiting work of one kind. `served_seconds` begins at the fair share when the queue is created."""
+
+    served_seconds: float
+    waiters: deque[asyncio.Event] = field(default_factory=deque)
+
+
+class TimeSharing:
+    """Admits work. What is admitted counts as running until the next admission, or until the turn ends."""
+
+    def __init__(self) -> None:
+        self._queues: dict[Hashable, _Queue] = {}
+        self._waiting = 0
+        self._costs: dict[Hashable, float] = {}
+        self._fair_share = 0.0
+        self._running: Hashable = None
+        self._running_since = 0.0
+        self._used_seconds = 0.0
+        self._is_turn_open = False
+        self._pause: asyncio.TimerHandle | None = None
+        self._has_paused = False
+        self._callbacks: dict[Hashable, asyncio.Task[None]] = {}
+
+    def try_admit(self, kind: Hashable) -> bool:
+        """Return whether work of a kind may run at once. If not, call `wait`."""
+        return not self._queues and self._admit(kind)
+
+    async def wait(self, kind: Hashable) -> None:
+        """Return when a client's work may run. Raises `Overloaded` if too much waits, or for too long."""
+        if self._waiting >= MAX_WAITING:
+            raise Overloaded
+        try:
+            async with asyncio.timeout(MAX_WAIT_SECONDS):
+                await self._wait(kind)
+        except TimeoutError:
+            raise Overloaded from None
+
+    def run_soon(self, kind: Hashable, work: Callable[[], None]) -> None:
+        """Run the node's own work now or in its turn, unless work of this kind waits already."""
+
+        async def run_later() -> None:
+            try:
+                await self._wait(kind)
+            finally:
+                del self._callbacks[kind]
+            work()
+
+        if kind in self._callbacks:
+            return
+        if self.try_admit(kind):
+            work()
+        else:
+            self._callbacks[kind] = asyncio.create_task(run_later())
+
+    async def _wait(self, kind: Hashable) -> None:
+        queue = self._queues.setdefault(kind, _Queue(self._fair_share))
+        waiter = asyncio.Event()
+        queue.waiters.append(waiter)
+        self._waiting += 1
+        self._open_turn()
+        try:
+            await waiter.wait()
+            while queue.waiters[0] is not waiter or not self._admit(kind):
+                waiter.clear()
+                await waiter.wait()
+        finally:
+            self._waiting -= 1
+            queue.waiters.remove(waiter)
+            if not queue.waiters:
+                del self._queues[kind]
+
+    def _admit(self, kind: Hashable) -> bool:
+        self._count_time()
+        if self._used_seconds >= TURN_SECONDS or (self._pause and self._estimate(kind) > _CHEAP_SECONDS):
+            return False
+        self._running = kind
+        self._open_turn()
+        return True
+
+    def _estimate(self, kind: Hashable) -> float:
+        return max(self._costs.get(kind, TURN_SECONDS / 2), _MIN_COST_SECONDS)
+
+    def _count_time(self) -> None:
+        now = time.monotonic()
+        kind = self._running
+        if kind is not None:
+            self._running = None
+            seconds = min(now - self._running_since, _MAX_COST_SECONDS)
+            self._used_seconds += seconds
+            # One slow call is often chance, such as a garbage collection, so an estimate only grows by steps.
+            self._costs[kind] = min(seconds, 4 * self._costs.get(kind, seconds) + _MIN_COST_SECONDS)
+            if self._queues:
+                self._fair_share += seconds / len(self._queues)
+                if kind in self._queues:
+                    self._queues[kind].served_seconds += seconds
+        self._running_since = now
+
+    def _open_turn(self) -> None:
+        if not self._is_turn_open:
+            self._is_turn_open = True
+            asyncio.get_running_loop().call_soon(self._end_turn)
+
+    def _end_turn(self) -> None:
+        self._count_time()
+        # Under a steady load of cheap work every turn is full, and costly work must get in between two pauses.
+        if self._used_seconds >= TURN_SECONDS and self._pause is None and not self._has_paused:
+            seconds = min(_PAUSE_SHARE * self._used_seconds, _MAX_PAUSE_SECONDS)
+            self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause)
+        self._used_seconds = 0.0
+        self._is_turn_open = False
+        self._has_paused = False
+        if len(self._costs) > _MAX_KINDS:
+            self._costs.clear()
+        if self._queues:
+            self._wake_waiters()
+
+    def _end_pause(self) -> None:
+        self._pause = None
+        self._has_paused = True
+        self._open_turn()
+
+    def _wake_waiters(self) -> None:
+        """Wake about a turn's work. The queue that would have had the least time after its next item goes first."""
+        heap = []
+        for number, (kind, queue) in enumerate(self._queues.items()):
+            cost = self._estimate(kind)
+            if self._pause is None or cost <= _CHEAP_SECONDS:
+                heap.append((queue.served_seconds + cost, number, cost, iter(queue.waiters)))
+        heapq.heapify(heap)
+        planned = 0.0
+        while heap and planned < TURN_SECONDS:
+            served, number, cost, waiters = heapq.heappop(heap)
+            if (waiter := next(waiters, None)) is not None:
+                waiter.set()
+                planned += cost
+                heapq.heappush(heap, (served + cost, number, cost, waiters))
+        if planned:
+            self._open_turn()

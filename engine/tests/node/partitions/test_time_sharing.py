@@ -1,0 +1,143 @@
+"""A burst of costly work leaves time for other callers, heartbeats and appends."""
+
+import asyncio
+import time
+
+import pytest
+from flowplane_engine.core.limits.deadlines import Deadlines
+from flowplane_engine.node.errors import Overloaded
+from flowplane_engine.node.partitions import time_sharing
+from flowplane_engine.support.timeouts import expire_unless_stalled
+from pyzeebe.proto import gateway_pb2 as pb
+from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
+from tests.node.process import NodeProcess
+
+COSTLY = "=count(for i in 1..30000 return i + 1)"
+
+
+class Machine:
+    """Runs work whose time passes at once, on a clock that otherwise only moves while the loop has nothing to do."""
+
+    def __init__(self):
+        self.now = 0.0
+        self.done = []
+        self.sharing = time_sharing.TimeSharing()
+
+    async def work(self, kind, seconds):
+        if not self.sharing.try_admit(kind):
+            await self.sharing.wait(kind)
+        self.now += seconds
+        self.done.append(kind)
+
+    def run(self, scenario):
+        def select(seconds):
+            self.now += seconds
+            return []
+
+        with pytest.MonkeyPatch.context() as patch, asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+            patch.setattr(time, "monotonic", lambda: self.now)
+            patch.setattr(runner.get_loop()._selector, "select", select)
+            return runner.run(scenario())
+
+
+@pytest.mark.parametrize("kinds", [["costly"] * 20, range(20)], ids=["one kind", "many kinds"])
+def test_a_cheap_call_and_its_response_wait_for_one_costly_call_of_a_burst(kinds):
+    machine = Machine()
+
+    async def scenario():
+        await machine.work("cheap", 0.001)
+        burst = asyncio.gather(*(machine.work(kind, 0.2) for kind in kinds))
+        await asyncio.sleep(0)
+        await machine.work("cheap", 0.001)
+        for _ in range(20):
+            await asyncio.sleep(0)
+        machine.done.append("response")
+        await burst
+
+    machine.run(scenario)
+
+    assert machine.done == ["cheap", kinds[0], "cheap", "response", *kinds[1:]]
+
+
+def test_a_flood_of_cheap_calls_leaves_costly_ones_their_share():
+    machine = Machine()
+
+    async def scenario():
+        await asyncio.gather(*(machine.work(*it) for it in [("cheap", 0.001)] * 2000 + [("costly", 0.1)] * 5))
+
+    machine.run(scenario)
+
+    assert machine.done[:1000].count("costly") == 5
+
+
+def test_work_that_has_waited_too_long_is_refused_without_running():
+    machine = Machine()
+
+    async def scenario():
+        outcomes = await asyncio.gather(*(machine.work("costly", 1) for _ in range(40)), return_exceptions=True)
+        await machine.work("later", 1)
+        return outcomes
+
+    outcomes = machine.run(scenario)
+
+    assert {type(it) for it in outcomes[26:]} == {Overloaded}
+    assert machine.done == ["costly"] * outcomes.count(None) + ["later"]
+
+
+def test_the_nodes_own_work_waits_once_however_often_it_is_requested():
+    machine = Machine()
+
+    async def scenario():
+        await machine.work("costly", 0.2)
+        for _ in range(3):
+            machine.sharing.run_soon("due", lambda: machine.done.append("due"))
+        machine.done.append("requested")
+        await asyncio.sleep(1)
+
+    machine.run(scenario)
+
+    assert machine.done == ["costly", "requested", "due"]
+
+
+@pytest.mark.parametrize(("stall", "response", "has_expired"), [(20, 0.5, False), (20, 9, True), (0, 5.1, True)])
+def test_a_timeout_does_not_count_the_nodes_own_stall(stall, response, has_expired):
+    machine = Machine()
+
+    async def scenario():
+        try:
+            async with asyncio.timeout(None) as timeout:
+                expire_unless_stalled(timeout, 5)
+                machine.now += stall
+                await asyncio.sleep(response)
+        except TimeoutError:
+            return True
+        return False
+
+    assert machine.run(scenario) is has_expired
+
+
+@pytest.mark.parametrize(("script", "slices"), [("=1", 0), (COSTLY, 3)])
+def test_without_time_left_only_costly_steps_are_postponed_and_each_slice_gets_further(script, slices):
+    scenario = Scenario(b.process(b.start(), *(b.script_task(name, script, name) for name in "abc"), b.end()))
+    scenario.engine.follow_deadlines(Deadlines(lambda: True, lambda: True))
+
+    key = scenario.start()
+    for _ in range(slices):
+        assert key not in scenario.results
+        scenario.engine.state.now = scenario.engine.next_due()
+        scenario.do(scenario.engine.process_due)
+
+    assert list(scenario.results[key]) == ["a", "b", "c"]
+
+
+@pytest.mark.product
+def test_on_a_node_another_process_starts_before_the_end_of_an_earlier_burst(tmp_path):
+    with NodeProcess(tmp_path / "data") as node:
+        node.deploy(b.process(b.start(), b.script_task("a", COSTLY, "a")), b.process(b.start(), process_id="cheap"))
+        request = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1)
+        burst = [node.gateway.CreateProcessInstance.future(request) for _ in range(100)]
+
+        key = node.create(process_id="cheap")
+
+        assert key < max(call.result().processInstanceKey for call in burst)
