@@ -34,7 +34,10 @@ def repeat_upgrade(leased: Cluster) -> bool:
         fields={"release": release, "previous_release": row.release, **END_FIELDS},
         changes=describe_changes(row, {"release": release}),
         steps=(StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY),
-        warning=f"Release {row.release_id} can no longer read the data, so the cluster returns to {release.pk}.",
+        warning=(
+            f"Release {row.release_id} can no longer read the data, so the cluster returns to {release.pk}. "
+            "That upgrade also carries out any other requested change."
+        ),
     )
     save_change(replace(SYSTEM, label=ACTOR_LABEL, organization_id=row.organization_id), row, change)
     return True

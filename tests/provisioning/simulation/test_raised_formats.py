@@ -5,6 +5,8 @@ import pytest
 from provisioning import services
 from provisioning.errors import NotCancellable
 from tests.engine_releases import CURRENT_RELEASE
+from tests.provisioning.simulation import faults
+from tests.provisioning.simulation.engines import NodeFault
 from tests.provisioning.simulation.histories import start_cluster
 from tests.provisioning.simulation.requests import REQUESTS
 
@@ -48,3 +50,16 @@ def test_the_repeated_upgrade_cannot_be_cancelled(world):
 
     with pytest.raises(NotCancellable):
         services.cancel_operation(actor=world.actor, operation_id=repeated_id)
+
+
+@pytest.mark.parametrize("fault", [NodeFault.CRASH_LOOP, NodeFault.LOST_MACHINE])
+def test_the_repeated_upgrade_succeeds_with_a_node_down_for_good(world, fault):
+    upgrade_until_format_rises(world, "three")
+    faults.cause(world, fault)
+    world.finish(REQUESTS["cancel"](world))
+
+    repeated = world.finish(world.row.operations.latest("created_at"))
+
+    assert repeated.state == "succeeded"
+    assert len(world.engine.serving_nodes) == 2
+    assert world.row.release_id == CURRENT_RELEASE
