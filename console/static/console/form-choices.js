@@ -24,7 +24,7 @@ window.createFormChoices = (form) => {
     const finish = (event) => {
       const input = typed.get(instanceId);
       if (input !== event.target) return;
-      const option = findOption(event.currentTarget, input.value);
+      const option = findOption(event.currentTarget, input.value.trim());
       if (!input.value.trim()) {
         onChange({ value: Field === Taglist ? value ?? [] : null });
       } else if (option) {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from http import HTTPStatus
 
 from django import forms
@@ -21,6 +22,7 @@ from console.workflows.typed_variables import VariablesField
 from console.workflows.values import present_value
 from tenants.roles import Permission
 
+_MAX_PAGES = 3
 # Where the next task comes from, for each list. A list with colleagues' tasks may begin with many of those.
 _NEXT_LISTS = {
     "mine": ("mine", "unassigned"),
@@ -81,10 +83,11 @@ def _open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpRe
     wanted = {"list": "mine"} | origin
     try:
         for name in _NEXT_LISTS.get(wanted["list"], ("waiting",)):
-            for found in page.query("tasks", **to_query(page, wanted, name))["items"]:
+            for found in _list_tasks(page, to_query(page, wanted, name)):
                 # A history that lags still lists the completed task.
                 if found["may_complete"] and found["key"] != str(completed) and _claim(page, found):
-                    messages.success(page.request, "Task completed. This is the next one.")
+                    advice = " It is now yours, so release it if you stop here." if found["may_claim"] else ""
+                    messages.success(page.request, f"Task completed. This is the next one.{advice}")
                     return redirect(page.url("task", found["key"], **wanted))
     except ControlPlaneError:
         messages.success(page.request, "Task completed. The next one could not be looked up.")
@@ -93,9 +96,19 @@ def _open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpRe
     return redirect(link_origin(page, origin))
 
 
+def _list_tasks(page: ViewPage, query: Json) -> Iterator[Json]:
+    """Yield the tasks of the first pages. Colleagues may have claimed a whole page a moment ago."""
+    for _ in range(_MAX_PAGES):
+        listed = page.query("tasks", **query)
+        yield from listed["items"]
+        if not listed["next_cursor"]:
+            return
+        query = query | {"cursor": listed["next_cursor"]}
+
+
 def _claim(page: ViewPage, listed: Json) -> bool:
-    """Claim a task unless it is assigned, and return False if a colleague was faster."""
-    if listed["may_claim"]:
+    """Claim a task, and return False if it has ended or become a colleague's since the history listed it."""
+    if listed["may_claim"] or listed["is_mine"]:
         try:
             page.change("claim_task", listed["key"])
         except (Conflict, NotFound):
