@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import pairwise
 
 from console.workflows.page import Json
 from console.workflows.performance.figures import PERCENTILE_ERROR, list_steps
 
 TOO_EARLY = "Too early to tell"
+_MAX_ENDS_PER_START = 1.1
 _SAME_WITHIN = 2 * PERCENTILE_ERROR
 
 
@@ -16,9 +18,7 @@ def list_versions(answer: Json) -> list[Json]:
     versions: list[Json] = answer["versions"]
     for version, earlier in pairwise(versions):
         version["earlier"] = earlier["version"]
-        version["change"] = judge_change(
-            earlier, version, has_running=earlier["running_count"] + version["running_count"] > 0
-        )
+        version["change"] = judge_change(earlier, version, summaries=(earlier, version))
     return versions
 
 
@@ -29,16 +29,17 @@ def compare_versions(answer: Json) -> list[Json]:
     before, after = ({step["element_id"]: step for step in it["steps"]} for it in (compared, answer))
     names = {it["element_id"]: it["name"] for it in (*list_steps(compared), *list_steps(answer))}
     rows += [{"name": name, "before": before.get(it, {}), "after": after.get(it, {})} for it, name in names.items()]
-    has_running = any(it["summary"]["running_count"] for it in (compared, answer))
     for row in rows:
-        row["change"] = judge_change(row["before"], row["after"], has_running=has_running)
+        row["change"] = judge_change(row["before"], row["after"], summaries=(compared["summary"], answer["summary"]))
     return rows
 
 
-def judge_change(before: Json, after: Json, *, has_running: bool) -> str:
+def judge_change(before: Json, after: Json, *, summaries: Sequence[Json]) -> str:
     """Return how the median has changed, as far as that holds however the running instances end."""
     present = describe_change(before.get("median_ms"), after.get("median_ms"))
-    if not present or not has_running:
+    if present and any(map(_is_slow_tail, summaries)):
+        return "Choose a longer period to tell"
+    if not present or not any(it["running_count"] for it in summaries):
         return present
     if "median_range" not in before or "median_range" not in after:
         return TOO_EARLY
@@ -53,6 +54,11 @@ def judge_change(before: Json, after: Json, *, has_running: bool) -> str:
     if at_best and later["lowest_ms"] > earlier["highest_ms"] * (1 + _SAME_WITHIN):
         return f"At least {at_best}"
     return TOO_EARLY
+
+
+def _is_slow_tail(summary: Json) -> bool:
+    """Return whether a version has run out during the period, so that its quick instances had ended before it."""
+    return bool(summary["completed_count"] + summary["canceled_count"] > _MAX_ENDS_PER_START * summary["started_count"])
 
 
 def describe_change(before: int | None, after: int | None) -> str:

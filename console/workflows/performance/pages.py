@@ -86,6 +86,7 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
         "diagram": diagram,
         "picture": figures.draw_steps(diagram, answer, steps),
         "steps": steps,
+        "may_overlap": any(step.get("may_overlap", True) for step in steps),
         "versions": comparing.list_versions(answer),
         "comparison": comparing.compare_versions(answer) if answer["compared"] else [],
         "split": figures.list_values(answer),

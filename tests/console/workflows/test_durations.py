@@ -26,6 +26,9 @@ def test_a_change_within_the_error_of_two_percentiles_is_none():
     assert changes == ["53 % shorter", "About the same", "30 % longer", "3.0 times as long", ""]
 
 
+STEADY = {"started_count": 50, "completed_count": 50, "canceled_count": 0, "running_count": 5}
+
+
 def median(now, lowest, highest):
     return {"median_ms": now, "median_range": {"lowest_ms": lowest, "highest_ms": highest}}
 
@@ -44,7 +47,13 @@ def median(now, lowest, highest):
     ],
 )
 def test_a_verdict_holds_however_the_running_instances_end(after, verdict):
-    assert judge_change(median(600, 600, 600), after, has_running=True) == verdict
+    assert judge_change(median(600, 600, 600), after, summaries=[STEADY]) == verdict
+
+
+def test_the_slow_tail_of_a_replaced_version_gives_no_verdict():
+    summaries = [STEADY | {"started_count": 0}, STEADY]
+
+    assert judge_change(median(600, 600, 600), median(6, 6, 6), summaries=summaries) == "Choose a longer period to tell"
 
 
 def test_rounding_does_not_put_the_median_above_the_slowest_instance():

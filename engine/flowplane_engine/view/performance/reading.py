@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from heapq import nlargest
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from flowplane_engine.view.history.definitions import Role
 from flowplane_engine.view.history.sums.histogram import Histogram, find_bucket, find_shortest
 from flowplane_engine.view.history.sums.store import Sums, read_sums
 from flowplane_engine.view.history.sums.summing import IS_SHOWN_STEP, MAX_SLOWEST
@@ -23,7 +24,7 @@ _Key = TypeVar("_Key")
 _RUNNING: Final = "FROM instances WHERE definition = ?1 AND state = 'active'"
 _RUNNING_BETWEEN: Final = f"""
 SELECT count(*), (SELECT min(started_at) {_RUNNING} AND started_at > ?3) {_RUNNING} AND started_at BETWEEN ?2 AND ?3"""
-_STEPS: Final = f"SELECT id, element_id FROM steps s WHERE process_id = ? AND definition = ? AND {IS_SHOWN_STEP}"
+_STEPS: Final = f"SELECT id, element_id, role FROM steps s WHERE process_id = ? AND definition = ? AND {IS_SHOWN_STEP}"
 # `waiting_since` would begin again after each incident.
 _TOKENS: Final = """
 SELECT count(*), count(DISTINCT instance), total(started_at), min(started_at)
@@ -45,7 +46,7 @@ class OpenTokens:
     """The tokens that are at a step now, and how long they have been there.
 
     Attributes:
-        repeated_ms: the part of `total_ms` that comes from further tokens of the same instances.
+        repeated_ms: the part of `total_ms` that other tokens have too: further items, or a join's branches.
     """
 
     count: int = 0
@@ -130,11 +131,11 @@ def is_summing(database: sqlite3.Connection, settings: ProcessSettings) -> bool:
 
 def _read_running(database: sqlite3.Connection, settings: ProcessSettings, definition: int, now: int) -> Reading:
     reading = Reading(ages=_read_ages(database, definition, now))
-    for step, element_id in database.execute(_STEPS, (settings.id, definition)).fetchall():
+    for step, element_id, role in database.execute(_STEPS, (settings.id, definition)).fetchall():
         count, instances, starts, first = database.execute(_TOKENS, (step,)).fetchone()
         if count:
             total_ms = max(count * now - starts, 0)
-            repeated_ms = total_ms * (count - instances) / count
+            repeated_ms = total_ms if role == Role.JOIN else total_ms * (count - instances) / count
             reading.tokens[element_id] = OpenTokens(count, total_ms, max(now - first, 0), repeated_ms)
     if settings.target_ms:
         query = f"SELECT count(*) {_RUNNING} AND started_at >= ?2 AND started_at < ?3"

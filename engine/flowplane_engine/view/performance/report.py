@@ -7,7 +7,7 @@ from math import ceil
 from typing import TYPE_CHECKING
 
 from flowplane_engine.support.times import to_datetime
-from flowplane_engine.view.history.sums.added_time import JOIN_KINDS, SCOPE_KINDS
+from flowplane_engine.view.history.sums.added_time import SCOPE_KINDS
 from flowplane_engine.view.history.sums.histogram import BOUNDS, Histogram, find_bucket
 from flowplane_engine.view.history.sums.store import Sums
 from flowplane_engine.view.performance.reading import OpenTokens
@@ -94,9 +94,7 @@ class Report:
             tokens = reading.tokens.get(element_id, OpenTokens())
             # An instance may have migrated here from another process.
             name, kind = self.steps.get(element_id, (element_id, ""))
-            if kind in JOIN_KINDS:
-                times[element_id] = 0.0
-            elif kind not in SCOPE_KINDS:
+            if kind not in SCOPE_KINDS:
                 # The share also stands for the passes that an earlier release has summed, or a large instance has lost.
                 share = reading.added.get(element_id, Sums()).added_share
                 times[element_id] = share * sums.total_ms + tokens.total_ms - tokens.repeated_ms
@@ -115,6 +113,7 @@ class Report:
                     "mean_open_ms": _find_mean(tokens.total_ms, tokens.count),
                     "longest_open_ms": tokens.longest_ms if tokens.count else None,
                     "time_share": None,
+                    "may_overlap": element_id in times and sums.total_ms > 0 and element_id not in reading.added,
                     "median_range": _find_median_range(sums, Histogram.of_buckets({0: coming})),
                 }
             )

@@ -108,6 +108,9 @@ class StepFigures(DurationFigures):
     time_share: Annotated[
         float | None, about("Its share of the instances' duration, with the open tokens. Null for a subprocess.")
     ]
+    may_overlap: NotRequired[
+        Annotated[bool, about("The share has all of the step's time, as on engines before 1.9.0, which omit this.")]
+    ]
     median_range: NotRequired[MedianRange]
 
 

@@ -106,3 +106,27 @@ def test_the_median_has_the_range_that_running_instances_leave_open(running, low
 
     assert found["lowest_ms"] == pytest.approx(1000 * lowest, rel=0.015)
     assert found["highest_ms"] == (highest and pytest.approx(1000 * highest, rel=0.015))
+
+
+def test_a_jam_at_a_splitting_gateway_has_its_share():
+    shop = ViewScenario(
+        b.process(
+            b.start(), b.inclusive("split"), b.when("=false"), b.end(), ["split", b.when("=false"), b.end("other")]
+        )
+    )
+
+    run_for(shop, 2)
+
+    assert read_shares(shop) == {"split": 1.0}
+
+
+def test_a_task_that_is_claimed_by_its_completion_has_no_working_time():
+    shop = ViewScenario(b.process(b.start(), b.user_task("check", native=True)))
+    run_for(shop, 5)
+    (task,) = shop.engine.state.user_tasks
+    shop.do(shop.engine.change_user_task, task, {"assignee": "ada"})
+    shop.wait(0.1)
+
+    shop.do(shop.engine.complete_user_task, task)
+
+    assert shop.ask(PATH)["steps"][0]["mean_working_ms"] is None

@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.view.history.definitions import Role
-from flowplane_engine.view.history.sums.added_time import JOIN_KINDS, SCOPE_KINDS, sum_added_time
+from flowplane_engine.view.history.sums.added_time import SCOPE_KINDS, sum_added_time
 from flowplane_engine.view.history.sums.periods import FINEST_MS, find_stored_slot
 from flowplane_engine.view.history.sums.store import Sums, add_sums, read_log_time
 from flowplane_engine.view.history.tables.database import transaction
@@ -41,11 +41,13 @@ _ENDS: Final = f"""
 SELECT definition, ended_at / {FINEST_MS} * {FINEST_MS}, state = 'completed', json_group_array(key),
     json_group_array(iif({{is_timed}}, max(ended_at - started_at, 0), NULL))
 {{rows}} AND state IN ('completed', 'canceled') GROUP BY 1, 2, 3"""
+# Completing an unassigned task claims it first, so a task that was taken in its last second is not divided.
 # The limit makes SQLite compute each row before it sorts, which is faster than sorting all of the columns.
 _PASSES: Final = """
 SELECT step, json_group_array(duration), count(waiting), total(waiting), total(max(duration - waiting, 0)) FROM (
     SELECT step, iif({is_timed}, max(coalesce(completed_at, ended_at) - started_at, 0), NULL) AS duration,
-        iif(taken_at AND {is_timed}, max(taken_at - started_at, 0), NULL) AS waiting
+        iif(taken_at AND {is_timed} AND (attempts OR coalesce(completed_at, ended_at) - taken_at >= 1000),
+            max(taken_at - started_at, 0), NULL) AS waiting
     FROM {elements} WHERE e.key != e.instance AND state != 'unknown' LIMIT -1
 ) GROUP BY step"""
 _OF_INSTANCES: Final = "json_each(?) it CROSS JOIN elements e ON e.instance = it.value"
@@ -59,6 +61,7 @@ DELETE FROM slow_instances WHERE instance IN (
 class _StepSums(NamedTuple):
     id: int
     element_id: str
+    role: str
     kind: str
     sums: Sums
 
@@ -98,7 +101,7 @@ def sum_before_deletion(database: sqlite3.Connection, keys: list[int]) -> None:
 def keep_omitted_steps(database: sqlite3.Connection, instance: int) -> None:
     """Keep the times of `omitted_elements` for when their instance is summed, within the caller's transaction."""
     query = "SELECT content FROM omitted_steps WHERE instance = ? AND name = ?"
-    for _, element_id, _, sums in _Summing(database).read_steps(_OMITTED):
+    for _, element_id, *_, sums in _Summing(database).read_steps(_OMITTED):
         earlier = [Sums.decode(content) for (content,) in database.execute(query, (instance, element_id))]
         content = sum(earlier, sums).encode()
         database.execute("REPLACE INTO omitted_steps VALUES (?, ?, ?)", (instance, element_id, content))
@@ -187,24 +190,31 @@ class _Summing:
         steps = list(self.read_steps(_OF_INSTANCES, listed))
         for step in steps:
             add_sums(database, definition, "step", slot, step.element_id, step.sums)
-        for element_id, sums in self._find_added_time(definition, steps, durations):
-            add_sums(database, definition, "added", slot, element_id, sums)
+        added = self._find_added_time(definition, steps, durations)
         if database.execute("SELECT 1 FROM omitted_steps").fetchone():
             query = f"SELECT name, content FROM omitted_steps WHERE {_IS_LISTED}"
             for element_id, content in database.execute(query, (listed,)).fetchall():
-                add_sums(database, definition, "step", slot, element_id, Sums.decode(content))
+                omitted = Sums.decode(content)
+                add_sums(database, definition, "step", slot, element_id, omitted)
+                # If the kept passes have run side by side, then so have the others.
+                if element_id in added and added[element_id].added_share < 1:
+                    added[element_id] += Sums.of_added(omitted.total_ms, 0)
             database.execute(f"DELETE FROM omitted_steps WHERE {_IS_LISTED}", (listed,))
+        for element_id, sums in added.items():
+            add_sums(database, definition, "added", slot, element_id, sums)
 
-    def _find_added_time(
-        self, definition: int, steps: list[_StepSums], durations: _Durations
-    ) -> Iterable[tuple[str, Sums]]:
-        steps = [it for it in steps if it.sums.total_ms and it.kind not in SCOPE_KINDS + JOIN_KINDS]
-        if sum(it.sums.total_ms for it in steps) == sum(filter(None, durations.values())):
+    def _find_added_time(self, definition: int, steps: list[_StepSums], durations: _Durations) -> dict[str, Sums]:
+        steps = [it for it in steps if it.sums.total_ms and it.kind not in SCOPE_KINDS]
+        totals: defaultdict[str, float] = defaultdict(float)
+        for step in steps:
+            totals[step.element_id] += step.sums.total_ms
+        if sum(totals.values()) == sum(filter(None, durations.values())):
             # No steps have overlapped, so no single pass has to go through Python.
-            return [(it.element_id, Sums.of_added(it.sums.total_ms, it.sums.total_ms)) for it in steps]
-        element_ids = {it.id: it.element_id for it in steps}
-        listed = to_json(list(durations))
-        return sum_added_time(self._database, definition, listed, element_ids, self._is_timed).items()
+            return {element_id: Sums.of_added(total, total) for element_id, total in totals.items()}
+        # A join only repeats the time of its slowest branch.
+        element_ids = {it.id: it.element_id for it in steps if it.role != Role.JOIN}
+        added = sum_added_time(self._database, definition, to_json(list(durations)), element_ids, self._is_timed)
+        return {element_id: Sums.of_added(total, added[element_id]) for element_id, total in totals.items()}
 
     def read_steps(self, elements: str, *values: object) -> Iterator[_StepSums]:
         database = self._database
@@ -217,4 +227,4 @@ class _Summing:
                     sums += Sums(divided=sums.durations.count, waiting_ms=sums.total_ms)
                 elif role != Role.CONTAINER:
                     sums += Sums(divided=divided, waiting_ms=waiting_ms, working_ms=working_ms)
-                yield _StepSums(step, element_id, kind, sums)
+                yield _StepSums(step, element_id, role, kind, sums)
