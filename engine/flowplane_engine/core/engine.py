@@ -18,9 +18,10 @@ from flowplane_engine.core.commands.cluster_variables import adopt_variables, ch
 from flowplane_engine.core.commands.controls import adopt_controls, change_controls, purge_log
 from flowplane_engine.core.commands.deletions import adopt_deletion, delete_resource
 from flowplane_engine.core.commands.deployments import CheckedFiles, Deployed, DeploymentPlan, Deployments, Model
-from flowplane_engine.core.commands.due_items import DueItemFailed, DueItems
+from flowplane_engine.core.commands.due_items import DueItems
 from flowplane_engine.core.commands.external_tasks import ExternalWork, work_on_external_task
-from flowplane_engine.core.commands.failed_requests import fail_subscription, report_failed_request
+from flowplane_engine.core.commands.failed_requests import DeferredRequests, fail_subscription
+from flowplane_engine.core.commands.housekeeping import DueItemFailed
 from flowplane_engine.core.commands.incidents import resolve_incident
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import (
@@ -31,6 +32,7 @@ from flowplane_engine.core.commands.modification import (
     find_element_instance,
 )
 from flowplane_engine.core.commands.recovery import renumber_requests, take_back_lost_settings
+from flowplane_engine.core.commands.variable_changes import note_change
 from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.execution.execution import Execution
 from flowplane_engine.core.flow.command_limits import (
@@ -105,6 +107,9 @@ __all__ = [
     "RejectionCode",
 ]
 
+# While a defect hides when the next item is due, the due items are processed this often.
+_FALLBACK_POLL_MS = 1000
+
 
 class ReceiptFailed(Exception):
     """Another partition's request failed unexpectedly."""
@@ -132,7 +137,10 @@ class Engine:
         self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc, self._job_limits)
         self._modifier = Modifier(self._tokens)
         self._migrator = Migrator(self._tokens, self._catcher, self._execution)
-        self._due_items = DueItems(self._tokens, self._catcher, self._messages, self._conditions, self._execution)
+        self._deferred = DeferredRequests(self._tokens, self._fulfil)
+        self._due_items = DueItems(
+            self._tokens, self._catcher, self._messages, self._conditions, self._execution, deferred=self._deferred
+        )
         self._failed_request: tuple[int, int] | None = None
 
     # Node interface ---------------------------------------------------------------------------------------------------
@@ -162,6 +170,7 @@ class Engine:
     def _restart_ordering(self) -> None:
         self._catcher.turns.restart()
         self._catcher.retention.restart()
+        self._due_items.housekeeping.paused_until.clear()
 
     def contain_failures(self, report: Callable[[Exception, str], None]) -> None:
         """From now on, work that fails unexpectedly is rolled back. `report` gets the error and the kind of work."""
@@ -230,7 +239,12 @@ class Engine:
 
     def next_due(self) -> int | None:
         """Return when the next item is due, in ms since 1970. The result may be too early."""
-        due = self._due_items.find_next()
+        try:
+            due = self._due_items.find_next()
+        except Exception as error:
+            if not contain_run(self._tokens, error, take_savepoint(self._tokens), "housekeeping"):
+                raise
+            due = (self.state.now // _FALLBACK_POLL_MS + 1) * _FALLBACK_POLL_MS
         if self.state.limited_jobs and (freed_at := self._job_limits.find_next()):
             return min(due or freed_at, freed_at)
         return due
@@ -243,14 +257,11 @@ class Engine:
         Raises:
             DueItemFailed: an item failed partway, and could not be rolled back.
         """
-        if self._tokens.budgets.memory_limits.refusal:
-            # No instance starts during a shortage, so keys that fill the disk would stay for ever.
-            start_keys.expire_keys(self._tokens)
         self._job_limits.note_due_check()
         self._due_items.process()
 
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
-        """Keep an item that always fails from blocking others: a due item becomes an incident, a request is skipped."""
+        """Keep an item that always fails from blocking others. It becomes an incident, or is tried again later."""
         if isinstance(failure, ReceiptFailed):
             self._failed_request = failure.sender, failure.number
             return
@@ -274,28 +285,19 @@ class Engine:
                 if (sender, number) == self._failed_request:
                     # The call ends here, so that a further failure cannot undo this.
                     self._tokens.emit(RequestReceived(sender, number))
+                    self._deferred.attempt(self._deferred.set_aside, sender, request)
                     return
                 try:
                     self._tokens.emit(RequestReceived(sender, number))
-                    self._fulfil_or_report(sender, request)
+                    self._deferred.receive(sender, request)
                 except Exception as error:
                     raise ReceiptFailed(sender, number) from error
-
-    def _fulfil_or_report(self, sender: int, request: requests.PartitionRequest) -> None:
-        savepoint = take_savepoint(self._tokens)
-        try:
-            self._fulfil(sender, request)
-            self._execution.run()
-        except Exception as error:
-            if not contain_run(self._tokens, error, savepoint, "request"):
-                raise
-            report_failed_request(self._tokens, sender, request)
 
     def recover(self, sender: int, number: int, repeated: Iterable[requests.PartitionRequest]) -> None:
         """Do these requests in place of the lost ones up to a number (`core.commands.recovery`)."""
         self._tokens.emit(RequestReceived(sender, number))
         for request in repeated:
-            self._fulfil(sender, request)
+            self._deferred.receive(sender, request)
         self._job_limits.settle(repeats=True)
 
     def settle_job_limits(self) -> bool:
@@ -337,7 +339,7 @@ class Engine:
                 adopt_variables(self._tokens, request)
             case requests.AskProgress():
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
-                self._catcher.turns.progress.answer(sender, request)
+                self._catcher.turns.progress.answer(sender, request, self._catcher.turns.lending.list_lent(sender))
             case requests.TellProgress():
                 self._catcher.turns.take_answer(sender, request)
             case requests.AskOldest():
@@ -345,11 +347,19 @@ class Engine:
                 self._catcher.retention.take_question(sender)
             case requests.TellOldest():
                 self._catcher.retention.take_answer(sender, request.time)
+            case requests.AskLoans():
+                require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+                if request.deleted_keys:
+                    self._catcher.turns.drop_messages(set(request.deleted_keys))
+                self._catcher.turns.lending.answer(sender, request)
+            case requests.TellLoans():
+                self._catcher.turns.lending.take_answer(sender, request)
             case requests.Renumber():
                 # The mark asks nothing of the receiver.
                 pass
             case _:
                 assert_never(request)
+        self._execution.run()
 
     def add_partition(self) -> None:
         """Add the next partition to the cluster. Only the first partition does this."""
@@ -570,12 +580,17 @@ class Engine:
         check_room(self._tokens, instance, variables)
         check_collections(self.state.open_scopes, instance, variables, is_local=is_local)
         change = user_tasks.propose_variables(self._tokens, instance, variables, is_local=is_local)
+        self._catcher.turns.steps.write_results(instance.root.key)
         if change is None and is_local:
             self._tokens.write(scope_key, variables, FROM_CLIENT)
         elif change is None:
             self._tokens.distribute(instance, variables, FROM_CLIENT)
         self._execution.run()
         return change
+
+    def note_change(self, key: int, change_id: str, *, is_complete: bool) -> None:
+        """Remember that a process instance has got a change of variables, which must not be repeated."""
+        note_change(self._tokens, key, change_id, is_complete=is_complete)
 
     def fire_timer(self, key: int) -> None:
         """Fire an instance's timer before it is due. A cycle continues with the occurrence after this one."""
@@ -765,6 +780,8 @@ class Engine:
             if self.state.find_message(key):
                 self._tokens.emit(MessageExpired(key, is_deleted=True))
                 count += 1
+        self._deferred.drop(taken)
+        self._catcher.turns.lending.recall(taken)
         if self.state.holds:
             self._catcher.turns.drop_messages(taken)
             self._execution.run()

@@ -161,6 +161,13 @@ class StarvedJobs(msgspec.Struct, frozen=True):
     since: int
 
 
+class Defect(msgspec.Struct, frozen=True):
+    """Work that keeps failing unexpectedly, in words."""
+
+    work: str
+    since: int
+
+
 class Progress(msgspec.Struct, tag="Progress"):
     """The state of the view's node.
 
@@ -184,6 +191,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         models: changes whenever a process is deployed or deleted.
         common_format: the highest data format that all running nodes read.
         at_limit: the job types whose limits are used up.
+        defects: by partition.
         cluster_variables: None if the view has them already.
     """
 
@@ -211,6 +219,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     common_format: int = 0
     at_limit: tuple[str, ...] = ()
     starved: dict[str, StarvedJobs] = {}
+    defects: dict[int, Defect] = {}
     cluster_variables: list[ClusterVariable] | None = None
     cells: CellMap = CellMap()
 

@@ -23,6 +23,7 @@ from flowplane_engine.storage.page_file import CHECKPOINT_KEY, PageFile
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import PAGES, Snapshot, SnapshotDamaged, read_snapshot, write_snapshot
 from flowplane_engine.support.file_errors import is_file_lost
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -129,7 +130,10 @@ class Paging:
         state.open_scopes.copied_bytes = 0
         self._log_bytes += log_bytes
         if eviction.note(log_bytes) and (eviction.is_urgent or not file.is_syncing):
+            has_failed_before = eviction.failure is not None
             eviction.trim()
+            if eviction.failure is not None and not has_failed_before:
+                logger.error("paging_failed reason=%s", describe_failure(eviction.failure))
             if not self._head_bytes and file.uncommitted_bytes > _JOURNAL_BYTES:
                 file.commit(b"")
                 file.start_sync()

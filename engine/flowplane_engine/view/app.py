@@ -37,6 +37,7 @@ from flowplane_engine.view.shared_settings.sharing import SettingsSharing
 from flowplane_engine.view.sources.dependencies import Dependencies
 from flowplane_engine.view.sources.sources import Sources
 from flowplane_engine.view.stalls.all_cells import ClusterStalls
+from flowplane_engine.view.stalls.defects import find_defects
 from flowplane_engine.view.stalls.early_deletions import find_early_deletions
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.holds import Holds
@@ -175,6 +176,7 @@ class View:
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         progress = self.follower.progress
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]
+        of_nodes += find_defects(progress)
         unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
         deletions = find_early_deletions(self.database, progress.now)
         return [*of_nodes, *rank(in_workflows), *lags, *deletions, *self.sender_keys.find_stalls(), *unreadable]

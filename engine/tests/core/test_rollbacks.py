@@ -90,15 +90,9 @@ def test_random_events_fail_and_no_token_is_lost(seed):
     assert "rollback" not in scenario.failures
 
 
-def test_only_events_that_no_model_or_value_affects_need_a_replay():
-    assert {kind.__name__ for kind in e.EVENTS if kind not in UNDOABLE} == {
-        "AttachmentDeleted",
-        "ClockSetBack",
-        "PartitionAdded",
-        "RequestsDelivered",
-        "ResourceDeleted",
-        "StartKeysExpired",
-    }
+def test_every_event_of_a_command_can_be_rolled_back():
+    # The clock is set between commands.
+    assert set(e.EVENTS) - UNDOABLE.keys() == {e.ClockSetBack}
 
 
 def test_a_step_that_fails_partway_is_retried_by_resolving_its_incident():

@@ -9,6 +9,7 @@ from flowplane_engine.node.errors import Overloaded, Unavailable
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.protocol.refusals import Refused
 from tests.languages.bpmn import build as b
+from tests.simulation.cluster import MAX_STEPS
 
 REFUSALS = (Refused, Unavailable, Overloaded, CommandRejected)
 LONG_TTL = 600
@@ -37,6 +38,9 @@ _CART = (
     b.end(),
     ["choose", b.catch("add", _PAID), "choose"],
 )
+_WORK = b.service_task("work", "=id")
+_WITHDRAWAL = [b.boundary("withdrawn", "work", _PAID), b.end("stopped")]
+_MANY_STEPS = b.task("many", content=b.loop(f"=for i in 1..{MAX_STEPS // 2} return i", sequential=True))
 # For each kind of case, its process and what clients send to it, in this order.
 KINDS = {
     "wait": ((b.start(), b.catch("first", _PAID), b.end()), ["paid"]),
@@ -50,12 +54,16 @@ KINDS = {
     "successive": (_BOTH, ["paid", "sent"]),
     "scope": (_limit(b.subprocess("both", *_BOTH)), ["paid", "sent"]),
     "delayed": ((b.start(), b.catch("pause", _DEADLINE), b.catch("first", _PAID), b.end()), ["paid"]),
+    "shared": (_race(_PAID), ["start", "paid", "start"]),
+    "worked": ((*_limit(_WORK), _WITHDRAWAL), ["complete"]),
+    "urged": ((*_limit(_WORK, interrupting=False), _WITHDRAWAL), ["complete"]),
+    "postponed": ((b.start(), b.catch("first", _PAID), _MANY_STEPS, *_race(_SENT)[1:]), ["paid", "sent"]),
 }
 
 
 @dataclass(frozen=True)
 class Command:
-    """`action` is "start", "signal" or a message's name. `seconds` is a start's deadline, or a time to live."""
+    """`action` is "start", "signal", "complete" or a message's name. `seconds` is a deadline or a time to live."""
 
     case: str
     number: int
@@ -76,6 +84,11 @@ class Command:
         if self.action == "signal":
             request = gateway.BroadcastSignalRequest(signalName=self.case, variables=json.dumps(variables))
             return await cell.call("BroadcastSignal", request)
+        if self.action == "complete":
+            request = gateway.CompleteJobRequest(
+                jobKey=cell.cluster.find_job(self.case), variables=json.dumps(variables)
+            )
+            return await cell.call("CompleteJob", request)
         if self.action != "start":
             return await self._publish(cell, self.action, variables, self.seconds)
         variables |= {"id": self.case, "deadline": f"PT{self.seconds}S"}
@@ -103,7 +116,8 @@ def plan_case(chance, kind, number, begins_at):
     for action, at in zip(actions, times, strict=True):
         # The order of messages is promised only while they have time to live.
         ttl = LONG_TTL if kind == "cart" else chance.choice([1, 4, LONG_TTL])
-        commands.append(Command(case, len(commands), action, ttl, at))
+        seconds = chance.randint(1, MAX_DEADLINE) if action == "start" else ttl
+        commands.append(Command(case, len(commands), action, seconds, at))
     return commands
 
 

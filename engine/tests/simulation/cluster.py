@@ -34,6 +34,8 @@ from tests.simulation.network import Network
 COMMAND_NAME = re.compile(rb'"command": ?"([^"]+)"')
 CALL_SECONDS = 12
 MAX_CLOCK_OFFSET = 0.02
+# A short loop is enough to have steps postponed.
+MAX_STEPS = 40
 
 _begin = Partition.begin
 _restore_process = lru_cache(maxsize=500)(restore_process)
@@ -61,12 +63,12 @@ class Cell:
         self.layout = layout
         self.path = path
         self.disk = Disk(cluster.chance, cluster.written)
-        self._cluster = cluster
+        self.cluster = cluster
         self._clock_offset = cluster.chance.uniform(-MAX_CLOCK_OFFSET, MAX_CLOCK_OFFSET) if layout.cell_size else 0
 
     def start(self):
         self.process = Process(self.number, self._clock_offset)
-        self._cluster.processes.append(self.process)
+        self.cluster.processes.append(self.process)
         self.process.make_context().run(self._start_node)
 
     def _start_node(self):
@@ -76,7 +78,7 @@ class Cell:
         self.node = SingleNode(folder, self.disk, SimulatedCapacity(DataDisk(self.path), 0), EngineClock())
         parts = [self.node]
         if self.layout.cell_size:
-            addresses = tuple(Address("127.0.0.1", cell) for cell in self._cluster.cells)
+            addresses = tuple(Address("127.0.0.1", cell) for cell in self.cluster.cells)
             settings = CellSettings(addresses, "secret")
             parts.append(joining.CellExchange(self.node, settings, Origin(), KnownStates(folder)))
         self.handlers = node_handlers(self.node)
@@ -87,7 +89,7 @@ class Cell:
         self.check_running()
         self.process.is_frozen = True
         self.process.is_dead = True
-        self._cluster.network.reset(self.number)
+        self.cluster.network.reset(self.number)
 
     def check_running(self):
         """Raise what has ended the node."""
@@ -139,6 +141,11 @@ class Cluster(logging.Handler):
     def note(self, text):
         self.story.append(f"{self.loop.time():8.3f}  {text}")
 
+    def find_job(self, job_type):
+        """Return the key of a ready job, or one that no job has."""
+        states = [state for cell in self.cells.values() for state in cell.node.list_states()]
+        return next((key for state in states for key in state.ready_jobs.get(job_type, ())), 1)
+
     def emit(self, record):
         line = f"cell {PROCESS.get().cell}: {record.getMessage()}"
         self.note(line)
@@ -172,6 +179,7 @@ class Cluster(logging.Handler):
             "flowplane_engine.core.tables.process_versions.restore_process": _restore_once,
             # Calls that look for a leader fifty times a second would take a fifth.
             "flowplane_engine.node.gateway.leaders._PAUSE_SECONDS": 0.15,
+            "flowplane_engine.core.execution.execution.MAX_STEPS": MAX_STEPS,
             "flowplane_engine.support.idling.monotonic": loop.time,
             "flowplane_engine.node.partitions.single.PrivateLogs": MemoryLogs,
             "flowplane_engine.node.partitions.single.loading": nullcontext,

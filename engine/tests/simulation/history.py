@@ -9,7 +9,7 @@ from tests.simulation.cluster import COMMAND_NAME
 from tests.simulation.loop import EPOCH_SECONDS
 
 
-@dataclass
+@dataclass(eq=False)
 class Instance:
     """An instance with all that it has called. `path` has the entered elements and the received commands."""
 
@@ -58,9 +58,9 @@ class History:
             case events.VariablesSet() if found := COMMAND_NAME.search(event.variables):
                 instance = self._owners[event.key][0]
                 name = found[1].decode()
-                case, number = name.split("/")
-                if number == "0" and name not in instance.path:
-                    self.instances[case].append(instance)
+                of_case = self.instances[name.partition("/")[0]]
+                if instance not in of_case:
+                    of_case.append(instance)
                 instance.path.append(name)
 
     def _follow_jobs(self, partition, time, event):

@@ -1,5 +1,7 @@
 """Holds a run to the guarantees. Each rule yields its violations as sentences."""
 
+from collections import Counter
+from dataclasses import replace
 from itertools import product
 from math import inf
 
@@ -33,14 +35,30 @@ def _compare_paths(run):
         expected = run.expected.instances[case]
         if len(found) != len(expected):
             yield f"{case} has {len(found)} instances, and {len(expected)} on one partition."
+        elif len(found) > 1:
+            yield from _compare_sharing(run, case, found, expected)
         elif found:
             yield from _compare_path(run, case, *found, *expected)
+
+
+def _compare_sharing(run, case, found, expected):
+    """No order says which of several instances gets a message, but as many must get one as on one partition."""
+    commands = [command for command in run.commands if command.case == case]
+    needed = partition_of_message(case, run.layout.message_partitions), *(it.partition for it in found)
+    ends = [Counter(it.path[-1] for it in instances) for instances in (found, expected)]
+    if run.lost_cell in map(run.layout.find_cell, needed):
+        del ends[0]["choose"]
+    if ends[0] - ends[1] and not _has_tie(commands, [time for it in expected for time in it.deadlines]):
+        yield f"{case} ended at {ends[0]} instead of {ends[1]}, with its message and instances on {needed}: {commands}"
 
 
 def _compare_path(run, case, found, expected):
     commands = [command for command in run.commands if command.case == case]
     home = partition_of_message(case, run.layout.message_partitions)
     needed = run.layout.all_partition_ids if commands[0].kind == "signal" else (found.partition, home)
+    if commands[0].kind == "urged":
+        # A reminder decides nothing by variables, so those of a later result are written while it waits.
+        found, expected = (replace(it, path=[id_ for id_ in it.path if id_ != f"{case}/1"]) for it in (found, expected))
     path = expected.path
     if run.lost_cell in map(run.layout.find_cell, needed):
         # The instance may wait forever, but it must not go another way.
@@ -57,13 +75,18 @@ def _has_tie(commands, deadlines):
     times = [command.at for command in commands]
     starts = [command.at for command in commands if command.action == "start"]
     signals = [command.at for command in commands if command.action == "signal"]
-    expiries = [command.at + command.seconds for command in commands if command.action not in {"start", "signal"}]
+    expiries = [command.at + command.seconds for command in commands if command.action in {"paid", "sent"}]
     pairs = [*product(deadlines, times), *product(expiries, times + deadlines)]
     # The engine cannot tell these short delays from a difference between the clocks.
     if any(-TIE_SECONDS < start - signal < PUNCTUAL_MS / 1000 for signal, start in product(signals, starts)):
         return True
     if any(0 < expiry - start < CLOCK_TOLERANCE_MS / 1000 + TIE_SECONDS for expiry, start in product(expiries, starts)):
         return True
+    if commands[0].kind == "postponed":
+        # After such a delay of the first message, the deadline counts from the present.
+        seconds = [command.at for command in commands if command.action == "sent"]
+        if any(0 < sent - deadline < PUNCTUAL_MS / 1000 for sent, deadline in product(seconds, deadlines)):
+            return True
     return any(abs(first - second) < TIE_SECONDS for first, second in pairs)
 
 

@@ -78,7 +78,9 @@ class Run:
             cell.check_running()
             if cell.number != self.lost_cell:
                 for state in cell.node.list_states():
-                    self.waiting_jobs[state.partition] = sum(queue.total for queue in state.ready_jobs.values())
+                    self.waiting_jobs[state.partition] = (
+                        state.ready_jobs["job"].total if "job" in state.ready_jobs else 0
+                    )
 
     async def _send(self, cluster, command):
         await sleep_until(command.at)
@@ -121,7 +123,9 @@ class Run:
     async def _run_oracle(self, cluster):
         async def send(command):
             await sleep_until(command.at)
-            await command.send(cluster.cells[1])
+            # The judge sees it if a deadline has ended the job only here.
+            with suppress(*(REFUSALS if command.action == "complete" else ())):
+                await command.send(cluster.cells[1])
 
         await deploy(cluster, self._kinds)
         await asyncio.gather(*map(send, self.commands), sleep_until(ENDS_AT))

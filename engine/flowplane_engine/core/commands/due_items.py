@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.attachments import delete_due
-from flowplane_engine.core.commands.failed_requests import fail_subscription
+from flowplane_engine.core.commands.failed_requests import DeferredRequests, fail_subscription
+from flowplane_engine.core.commands.housekeeping import RETRY_AFTER_REPLAY_MS, DueItemFailed, Housekeeping, Task
+from flowplane_engine.core.commands.start_keys import expire_keys
 from flowplane_engine.core.flow.command_limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
 from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE, block_receiver, contain_run, take_savepoint
 from flowplane_engine.core.records.events import (
@@ -31,7 +34,7 @@ from flowplane_engine.core.waits.held_arrivals import HeldArrivals
 from flowplane_engine.core.waits.progress import PATIENCE_MS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.core.execution.execution import Execution
     from flowplane_engine.core.flow.tokens import Tokens
@@ -44,14 +47,6 @@ _RETRY_MS = 1000
 _SIGNAL_KEY = 0
 
 
-class DueItemFailed(Exception):
-    """A timer or another due item failed unexpectedly."""
-
-    def __init__(self, key: int) -> None:
-        super().__init__(f"item {key}")
-        self.key = key
-
-
 class DueItems:
     """Processes due items. An item that must wait leaves the queue, and is put back when it can continue."""
 
@@ -62,7 +57,11 @@ class DueItems:
         messages: MessageBroker,
         conditions: Conditions,
         execution: Execution,
+        *,
+        deferred: DeferredRequests,
     ) -> None:
+        self.housekeeping = Housekeeping(tokens)
+        self._deferred = deferred
         self._waits_for_memory = False
         self._turns = catcher.turns
         self._retention = catcher.retention
@@ -81,20 +80,36 @@ class DueItems:
         """Return when `process` has something to do, or earlier."""
         if (
             self._waits_for_memory
-            or self._turns.should_raise_format()
             or self._state.signals
             or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
         ):
             return self._state.now
-        first = self._state.due.first
-        if expiry := self._state.attachments.find_due():
-            first = min(first or expiry[0], expiry[0])
-        for time in (self._turns.find_next(), self._retention.find_next()):
-            if time is not None:
-                first = min(first or time, time)
+        first = None
+        for task, time in self._list_tasks():
+            due = max(time, self.housekeeping.paused_until.get(task, 0))
+            first = min(first or due, due)
         if self._refused_starts:
             return min(first or self._retry_at, self._retry_at)
         return first
+
+    def _list_tasks(self) -> Iterator[tuple[Task, int]]:
+        state = self._state
+        if time := state.due.first:
+            yield Task.DUE_TIMES, time
+        if self._turns.should_raise_format():
+            yield Task.FORMAT, state.now
+        if expiry := state.attachments.find_due():
+            yield Task.ATTACHMENTS, expiry[0]
+        if time := self._turns.find_next():
+            yield Task.HOLDS, time
+        if time := self._turns.lending.find_next():
+            yield Task.LOANS, time
+        if time := self._retention.find_next():
+            yield Task.RETENTION, time
+        if state.deferred_requests:
+            yield Task.DEFERRED_REQUESTS, state.now
+        if state.pages.failed_pages:
+            yield Task.FAILED_PAGES, state.now
 
     def process(self) -> None:
         """Process some items. Raises `DueItemFailed`."""
@@ -103,14 +118,13 @@ class DueItems:
         if self._waits_for_memory and self._tokens.budgets.memory_limits.max_growth is None:
             self._waits_for_memory = False
             state.due.rebuild()
-        self._turns.raise_format()
-        self._turns.retry()
+        self._keep_house()
         while self._refused_starts:
             if (timer := state.waits.get(self._refused_starts.pop())) is not None:
                 state.due.schedule(timer, timer.due)
         has_room = self._tokens.budgets.memory_limits.max_growth is None
         self._process_queues(may_go_on, has_room=has_room)
-        delete_due(self._tokens)
+        self.housekeeping.run(Task.ATTACHMENTS, partial(delete_due, self._tokens))
         if state.backlogs and has_room:
             for key in self._messages.backlogs.list_ready():
                 if key in state.backlogs:
@@ -129,6 +143,23 @@ class DueItems:
                 first = min(first or state.now, state.now - PATIENCE_MS)
             self._tokens.chains.forget_before(first)
 
+    def _keep_house(self) -> None:
+        run = self.housekeeping.run
+        if self._tokens.budgets.memory_limits.refusal:
+            # No instance starts during a shortage, so keys that fill the disk would stay for ever.
+            run(Task.START_KEYS, partial(expire_keys, self._tokens))
+        run(Task.FORMAT, self._turns.raise_format)
+        run(Task.HOLDS, self._turns.retry)
+        run(Task.LOANS, self._turns.lending.work)
+        if self._state.deferred_requests:
+            run(Task.DEFERRED_REQUESTS, self._retry_requests)
+        if self._state.pages.failed_pages:
+            run(Task.FAILED_PAGES, self._state.pages.retry_failed)
+
+    def _retry_requests(self) -> None:
+        self.housekeeping.pause(Task.DEFERRED_REQUESTS)
+        self._deferred.retry()
+
     def _process_queues(self, may_go_on: Callable[[], bool], *, has_room: bool) -> None:
         """Take holds and due times in turns, so that a job's timeout never waits for many holds."""
         state = self._state
@@ -142,16 +173,30 @@ class DueItems:
                 key, _ = ready.popitem(last=False)
                 if key in state.holds:
                     self._run(0, key, is_hold=True)
-            if item := state.due.take(state.now, loads_timers=has_room):
+            if item := self._take_due(has_room=has_room):
                 # The expiry of a kept message says nothing about the timers.
                 processed_until = 0 if item[1] in state.messages else item[0]
                 self._run(*item)
             else:
-                processed_until = state.now
+                processed_until = 0 if self.housekeeping.is_paused(Task.DUE_TIMES) else state.now
                 if not ready:
                     break
         if processed_until:
-            self._retention.work(processed_until)
+            self.housekeeping.run(Task.RETENTION, partial(self._retention.work, processed_until))
+
+    def _take_due(self, *, has_room: bool) -> tuple[int, int] | None:
+        """Pass over the pages that cannot be loaded. Any other defect here would only repeat at once."""
+        state = self._state
+        while not self.housekeeping.is_paused(Task.DUE_TIMES):
+            failed_count = len(state.pages.failed_pages)
+            try:
+                return state.due.take(state.now, loads_timers=has_room)
+            except Exception as error:
+                if not contain_run(self._tokens, error, take_savepoint(self._tokens), "housekeeping"):
+                    raise
+                is_of_page = len(state.pages.failed_pages) > failed_count
+                self.housekeeping.pause(Task.FAILED_PAGES if is_of_page else Task.DUE_TIMES)
+        return None
 
     def _run(self, due: int, key: int, *, is_hold: bool = False) -> None:
         savepoint = take_savepoint(self._tokens)
@@ -171,11 +216,17 @@ class DueItems:
             self.set_aside(key)
 
     def _continue_hold(self, key: int) -> None:
-        if not self._state.holds[key].due:
+        hold = self._state.holds[key]
+        if not hold.due:
             self._arrivals.deliver_next(key)
-        elif (timer := self._state.find_wait(key)) is not None and 0 < timer.due <= self._state.now:
-            self._process_wait(timer)
-        else:
+            return
+        wait = self._state.find_wait(key)
+        if isinstance(wait, Timer) and 0 < wait.due <= self._state.now:
+            self._process_wait(wait)
+        elif isinstance(wait, PostponedStep) and not wait.due:
+            if self._turns.admit_step(wait):
+                self._continue_step(wait)
+        elif wait is None or hold.step is None or self._state.is_held(wait.owner):
             self._turns.dismiss(key)
 
     def _process_item(self, key: int, due: int) -> None:
@@ -185,7 +236,7 @@ class DueItems:
                 self._messages.expire(self._state.messages[key])
             return
         wait = self._state.waits.get(key)
-        if wait is not None and wait.due == due and key not in self._state.holds:
+        if wait is not None and wait.due == due and not (isinstance(wait, Timer) and wait.is_held):
             self._process_wait(wait)
 
     def _process_wait(self, wait: Wait) -> None:
@@ -207,18 +258,26 @@ class DueItems:
             case Timer():
                 self._catcher.fire_timer(wait)
             case PostponedStep():
-                self._tokens.emit(WaitEnded(key))
-                if excess := self._sizes.find_excess(wait.owner):
-                    self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
-                else:
-                    self._tokens.moments.resume(wait.owner, key)
-                    self._tokens.steps.append((wait.owner, wait.step))
+                self._continue_step(wait)
             case ConditionSubscription():
+                self._turns.steps.resume(wait)
+                self._turns.dismiss(key)
                 self._tokens.emit(ConditionScheduled(key, 0))
                 if excess := self._sizes.find_excess(wait.owner):
                     self._conditions.block(wait, IncidentReason.LIMIT, excess)
                 else:
                     self._tokens.changes.unchecked[key] = wait
+
+    def _continue_step(self, step: PostponedStep) -> None:
+        results = self._turns.steps.resume(step)
+        self._turns.dismiss(step.key)
+        self._tokens.emit(WaitEnded(step.key))
+        if results is not None:
+            self._tokens.complete(step.owner, results)
+        elif excess := self._sizes.find_excess(step.owner):
+            self._tokens.raise_incident(step.owner, IncidentReason.LIMIT, excess, step.step)
+        else:
+            self._tokens.steps.append((step.owner, step.step))
 
     def _is_refused_start(self, wait: Wait) -> bool:
         if wait.owner.key in self._state.processes:
@@ -235,6 +294,9 @@ class DueItems:
 
     def set_aside(self, key: int) -> None:
         """Turn an item that always fails into an incident."""
+        if key < 0:
+            self.housekeeping.pause(Task(key), RETRY_AFTER_REPLAY_MS)
+            return
         if key == _SIGNAL_KEY and self._state.signals:
             for receiver in self._catcher.take_receivers():
                 block_receiver(self._tokens, receiver)
@@ -242,6 +304,9 @@ class DueItems:
             fail_subscription(self._tokens, key)
         self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)
+        if wait is not None and (hold := self._state.holds.get(key)) and hold.step and hold.step.results:
+            # The worker has been told that its result is stored.
+            self._tokens.take_results(wait.owner, hold.step.results)
         self._arrivals.set_aside(key)
         match wait:
             case Timer():

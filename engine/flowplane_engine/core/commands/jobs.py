@@ -6,6 +6,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands import camunda7_jobs
+from flowplane_engine.core.commands.late_results import LateResults
 from flowplane_engine.core.flow.command_limits import check_room
 from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, ThrownError
 from flowplane_engine.core.records.events import (
@@ -49,6 +50,8 @@ class Jobs:
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
+        self._turns = catcher.turns
+        self._late = LateResults(tokens, catcher.turns)
 
     def activate(self, type_: str, limit: int, timeout_ms: int, worker: str, keys: Sequence[int] = ()) -> list[Job]:
         """Activate up to `limit` jobs for a worker, by priority and then oldest first, within their type's limit."""
@@ -90,6 +93,9 @@ class Jobs:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Job {key} is no task, and has no local variables.")
         else:
             check_room(self._tokens, job.owner, merge(local_variables, variables))
+        may_be_late = self._turns.may_be_behind(job)
+        if may_be_late and self._hold_result(job, variables, local_variables):
+            return None
         if (settings := job.owner.element.camunda7) and key in self._state.user_tasks:
             camunda7_jobs.complete_user_task(self._tokens, job, settings, variables)
         elif not job.kind:
@@ -99,6 +105,8 @@ class Jobs:
                 return begin_change(self._tokens, job, listening)
             self._tokens.emit(WaitEnded(key))
             self._tokens.complete(job.owner, variables)
+            if may_be_late:
+                self._turns.admit_end(job.owner)
             if local_variables != NO_VARIABLES:
                 # These come last, or they would catch the other variables of the same names.
                 self._tokens.write(job.owner.key, local_variables, job.owner.key)
@@ -111,6 +119,16 @@ class Jobs:
         else:
             self._ad_hoc.complete_job(job, variables, result)
         return None
+
+    def _hold_result(self, job: Job, variables: bytes, local_variables: bytes) -> bool:
+        element = job.owner.element
+        is_special_task = job.key in self._state.user_tasks and (element.camunda7 or element.listeners)
+        can_hold = not job.kind and not is_special_task and local_variables == NO_VARIABLES
+        if not self._late.check_completion(job, variables, can_hold=can_hold):
+            return False
+        self._tokens.emit(WaitEnded(job.key))
+        self._turns.hold_end(job.owner, variables)
+        return True
 
     def fail(
         self,
@@ -148,6 +166,8 @@ class Jobs:
         if job.listener_event:
             reason = f"Job {key} belongs to a listener, which cannot throw an error. Fail the job instead."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        if self._turns.may_be_behind(job):
+            self._late.check_error(job)
         check_room(self._tokens, job.owner, variables)
         cause = ThrownError(code[:MAX_CAUSE_LENGTH], message[:MAX_CAUSE_LENGTH])
         catcher = self._catcher.find_catcher(job.owner, EventType.ERROR, code)

@@ -195,11 +195,13 @@ class Execution:
         if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
             due = self._state.now + self._tokens.budgets.memory_limits.pause_ms
             self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
-            self._tokens.moments.postpone(instance, self._state.last_key)
+            self._turns.steps.keep_moment(instance.waits[-1])
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
         savepoint = take_savepoint(self._tokens)
         try:
+            if self._state.holds and step is _FINISH and not self._turns.admit_end(instance):
+                return
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return
             if step is _BEGIN:

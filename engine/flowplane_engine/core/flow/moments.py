@@ -5,14 +5,12 @@ The subscriptions and timers that these steps open count from that time, so a la
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.race_facts import find_race_facts
-from flowplane_engine.core.records.events import BranchEnded, JobCreated, TimerRepeated
+from flowplane_engine.core.records.events import BranchEnded, JobCreated, Moment, TimerRepeated
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
-from flowplane_engine.core.tables.instances import PostponedStep, Timer
-from flowplane_engine.core.tables.topics import discard
+from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.languages.bpmn.graph import TimerKind
 
 if TYPE_CHECKING:
@@ -20,30 +18,12 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.core.tables.instances import ElementInstance, SignalSubscription
+    from flowplane_engine.core.tables.instances import ElementInstance
 
 # A shorter delay cannot be told from a difference between two clocks.
 PUNCTUAL_MS: Final = 1000
 # A loop around a timer makes up for at most this many missed rounds, or it would spin after a long suspension.
 _MAX_MISSED_ROUNDS: Final = 1000
-
-
-@dataclass(slots=True)
-class Moment:
-    """The time of a timer, message or signal that moves an instance tree.
-
-    Attributes:
-        message_key, signal_number: those of the cause. They order what was published within one millisecond.
-        served: the subscription that a signal has ended.
-        backdates_timers: new timers count from `time`. That is not wanted if a person has caused the delay.
-    """
-
-    time: int
-    message_key: int = 0
-    signal_number: int = 0
-    served: SignalSubscription | None = None
-    is_of_timer: bool = False
-    backdates_timers: bool = True
 
 
 class Moments(dict[int, Moment]):
@@ -52,8 +32,6 @@ class Moments(dict[int, Moment]):
     def __init__(self, state: State, emit: Callable[[Event], None]) -> None:
         self._state = state
         self._emit = emit
-        # The moments of postponed steps, by the keys of their trees and their own.
-        self._postponed: dict[int, dict[int, Moment]] = {}
         # The timers that count from the past, each with its delay.
         self._backdated: list[tuple[Timer, int]] = []
 
@@ -116,33 +94,6 @@ class Moments(dict[int, Moment]):
                 if isinstance(wait, Timer) and moment.time < wait.due <= now:
                     self._emit(TimerRepeated(wait.key, wait.due + now - moment.time, wait.repetitions))
             scope = scope.parent
-
-    def postpone(self, instance: ElementInstance, step_key: int) -> None:
-        """Remember a late moment for a step that is postponed. A new leader runs that step at the present time."""
-        moment = self.get(instance.root.key)
-        if moment is not None and self._state.outboxes and self.is_late(moment.time):
-            self._postponed.setdefault(instance.root.key, {})[step_key] = moment
-
-    def resume(self, instance: ElementInstance, step_key: int) -> None:
-        """Continue the moment of a postponed step."""
-        root_key = instance.root.key
-        if moment := self._postponed.get(root_key, {}).get(step_key):
-            self[root_key] = moment
-            discard(self._postponed, root_key, step_key)
-
-    def find_postponed_time(self, root_key: int) -> int:
-        """Return the time of a tree's first late step that will run soon, or 0. Forget those that will not."""
-        while steps := self._postponed.get(root_key):
-            step_key, moment = next(iter(steps.items()))
-            step = self._state.find_wait(step_key)
-            if isinstance(step, PostponedStep) and not self._state.is_held(step.owner):
-                return moment.time
-            discard(self._postponed, root_key, step_key)
-        return 0
-
-    def list_postponed_times(self) -> list[int]:
-        """Return `find_postponed_time` for all trees."""
-        return [self.find_postponed_time(root_key) for root_key in list(self._postponed)]
 
     def find_cycle_time(self, timer: Timer) -> int:
         """Return the time after which a cycle repeats. A short one makes up for the repetitions that it has missed."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from flowplane_engine.core.limits.budgets import LARGE_BYTES
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES, measure_message
+from flowplane_engine.languages.feel.errors import MACHINE_ERRORS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -35,11 +36,13 @@ class Eviction:
 
     Attributes:
         is_urgent: the state may have grown so much that `trim` cannot wait for a better moment.
+        failure: the last unforeseen exception for which a row has stayed in memory.
     """
 
     def __init__(self, state: State, budget: int) -> None:
         """Ordinary trees may take the budget, heavy ones twice as much, messages half, and keys a quarter."""
         self.is_urgent = False
+        self.failure: Exception | None = None
         self._state = state
         self._full = budget
         if state.pages.totals.is_used:
@@ -87,14 +90,16 @@ class Eviction:
             for root in filter(_read_size, state.instances.values())
             if root.key != root.element.process.key and root.key not in state.stopped and root.key not in pages.pinned
         ]
-        _evict([root for root in roots if root.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree)
+        self._evict(
+            [root for root in roots if root.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree
+        )
         heavy = [root for root in roots if _HEAVY_BYTES < root.tree_size <= LARGE_BYTES]
-        _evict(heavy, _read_size, 2 * self._full, pages.store_tree)
+        self._evict(heavy, _read_size, 2 * self._full, pages.store_tree)
         # An expired message is due, so it would be loaded again at once.
         unexpired = [message for message in state.messages.values() if message.expires_at > state.now]
-        _evict(unexpired, measure_message, self._budget // 2, pages.store_message)
+        self._evict(unexpired, measure_message, self._budget // 2, pages.store_message)
         remote = [next(iter(by_key.values())) for by_key in state.remote_subscriptions.values() if len(by_key) == 1]
-        _evict(remote, lambda _: MESSAGE_BYTES, self._budget // 4, pages.store_remote)
+        self._evict(remote, lambda _: MESSAGE_BYTES, self._budget // 4, pages.store_remote)
         self._harmless_bytes = self._measure() + self._budget // 8
 
     def _measure(self) -> int:
@@ -106,11 +111,21 @@ class Eviction:
         messages = sum(map(measure_message, state.messages.values())) + MESSAGE_BYTES * len(state.remote_subscriptions)
         return messages + int(sum(map(_read_size, state.instances.values())))
 
-
-def _evict(oldest_first: Sequence[T], measure: Callable[[T], int], budget: int, store: Callable[[T], None]) -> None:
-    excess = sum(map(measure, oldest_first)) - budget
-    for item in oldest_first:
-        if excess <= 0:
-            return
-        excess -= measure(item)
-        store(item)
+    def _evict(
+        self, oldest_first: Sequence[T], measure: Callable[[T], int], budget: int, store: Callable[[T], None]
+    ) -> None:
+        totals = self._state.pages.totals
+        excess = sum(map(measure, oldest_first)) - budget
+        for item in oldest_first:
+            if excess <= 0:
+                return
+            size = measure(item)
+            page_count = totals.pages
+            try:
+                store(item)
+            except Exception as error:
+                if isinstance(error, MACHINE_ERRORS) or totals.pages != page_count:
+                    raise
+                self.failure = error
+            else:
+                excess -= size

@@ -70,6 +70,7 @@ class Pages:
     Attributes:
         loaded_bytes, loaded_pages: the size in memory and the number of all pages that were loaded so far.
         is_intact: false after a failure has left a page neither on disk nor in memory.
+        failed_pages: those that could not be loaded. Their due times are passed over until `retry_failed`.
         pinned: the trees that stay in memory while a snapshot is loaded.
     """
 
@@ -80,10 +81,11 @@ class Pages:
         self.loaded_bytes = self.loaded_pages = 0
         self.is_from_checkpoint = False
         self.is_intact = True
+        self.failed_pages: set[int] = set()
         self.pinned: set[int] = set()
         self._state = state
         # Caches the earliest due entry of each group of waits.
-        self._first_due: dict[tuple[str, ...], tuple[int, int, int]] = {}
+        self._first_due: dict[tuple[str, ...], list[tuple[int, int, int]]] = {}
         # For topics with many messages, by process: the key up to which the disk has no new message for the process.
         self._cursors: dict[Topic, dict[str, int]] = {}
 
@@ -251,13 +253,25 @@ class Pages:
         entries = []
         for group in self.count("due"):
             if self._state.paused.isdisjoint(group) and (with_timers or not group):
-                if group not in self._first_due:
-                    self._first_due[group] = self._find_first(common_digest("due", *group), 1)[0]
-                entries.append(self._first_due[group])
+                first = self._first_due.get(group)
+                if first is None or (first and first[0][2] in self.failed_pages):
+                    first = self._first_due[group] = self._find_loadable(common_digest("due", *group))
+                entries += first
         if not entries:
             return None
         due, key, page = min(entries)
         return due - self.totals.shift, key, page
+
+    def retry_failed(self) -> None:
+        """Let the pages that could not be loaded become due again."""
+        self.failed_pages.clear()
+        self._first_due.clear()
+
+    def _find_loadable(self, name: int) -> list[tuple[int, int, int]]:
+        first = self._find_first(name, 1)
+        while first and first[0][2] in self.failed_pages:
+            first = self.store.find(name, first[0][:2], 1)
+        return first
 
     def _find_first(self, name: int, limit: int) -> list[tuple[int, int, int]]:
         if entries := self.store.find(name, START, limit):
@@ -281,21 +295,27 @@ class Pages:
         # Several entries may lead to one tree.
         if key in state.instances:
             return
+        # All rows are built before anything changes, so that a defect there leaves the page on disk.
+        self.failed_pages.add(key)
         page = page_rows.decode_page(self.store.read(key))
         entries, tallies = page_rows.describe(page, state.processes.read_id)
+        page.adjust_times(self.totals.shift)
+        active: dict[int, ElementInstance] = {}
+        for _ in row_mapping.build_instances(state.processes, active, page.instances):
+            pass
+        waits = [row_mapping.build_wait(active[row.owner_key], row) for row in page.waits]
+        messages = list(map(row_mapping.build_message, page.messages))
+        self.failed_pages.remove(key)
         self.is_intact = False
         self.store.delete(key, entries)
         self.loaded_pages += 1
-        page.adjust_times(self.totals.shift)
         if page.kind is Kind.TREES:
-            for _ in row_mapping.build_instances(state.processes, state.instances, page.instances):
-                pass
-            root = state.instances[key]
-            state.lock_key(root)
-            for row in page.waits:
-                state.restore_wait(row_mapping.build_wait(state.instances[row.owner_key], row), page.ranks.get(row.key))
-            self.loaded_bytes += root.tree_size
-        for message in map(row_mapping.build_message, page.messages):
+            state.instances.update(active)
+            state.lock_key(active[key])
+            for wait in waits:
+                state.restore_wait(wait, page.ranks.get(wait.key))
+            self.loaded_bytes += active[key].tree_size
+        for message in messages:
             state.restore_message(message)
             self.loaded_bytes += message.size
         for subscription in page.remote_subscriptions:

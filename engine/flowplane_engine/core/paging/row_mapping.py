@@ -52,6 +52,7 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.listening = instance.listening
     row.types = instance.types or None
     row.branch_ended_at = instance.branch_ended_at
+    row.noted_changes = instance.noted_changes
     if (loop := instance.loop) is not None:
         row.items = loop.items
         row.results = loop.results
@@ -155,6 +156,8 @@ def build_instances(
             instance.listening = row.listening
         if row.types:
             instance.types = row.types
+        if row.noted_changes:
+            instance.noted_changes = row.noted_changes
         if row.branch_ended_at:
             instance.branch_ended_at = row.branch_ended_at
         instance.root.tree_size += instance.size

@@ -439,4 +439,11 @@ class VariablesCopied(Event, tag=105):
     types: dict[str, str] | None = None
 
 
+class ChangeNoted(Event, tag=117):
+    """A process instance's latest changes of variables that must not run twice, and whether each has taken effect."""
+
+    key: int
+    changes: dict[str, bool]
+
+
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

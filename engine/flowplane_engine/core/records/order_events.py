@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from flowplane_engine.core.records.event_base import Event
-from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
+from flowplane_engine.core.records.requests import AskLoans, DeliverMessage, DeliverSignal, Loan, TellLoans
 
 
 class Arrival(msgspec.Struct, array_like=True, gc=False):
@@ -19,6 +19,23 @@ class Arrival(msgspec.Struct, array_like=True, gc=False):
     time: int
     is_buffered: bool
     content: DeliverMessage | DeliverSignal
+
+
+class Moment(msgspec.Struct, array_like=True, gc=False):
+    """The time of a timer, message or signal that moves an instance tree.
+
+    Attributes:
+        message_key, signal_number: those of the cause. They order what was published within one millisecond.
+        served: the `name` and `listens_since` of the subscription that a signal has ended.
+        backdates_timers: new timers count from `time`. That is not wanted if a person has caused the delay.
+    """
+
+    time: int
+    message_key: int = 0
+    signal_number: int = 0
+    served: tuple[str, int] | None = None
+    is_of_timer: bool = False
+    backdates_timers: bool = True
 
 
 class TimerHeld(Event, tag=85):
@@ -43,7 +60,7 @@ class ArrivalTaken(Event, tag=87):
 
 
 class HoldEnded(Event, tag=88):
-    """A timer is no longer held."""
+    """A timer or step is no longer held."""
 
     key: int
 
@@ -78,3 +95,49 @@ class BranchEnded(Event, tag=93):
 
     key: int
     time: int
+
+
+class StepDelayed(Event, tag=110):
+    """A postponed step or check of a condition continues at an earlier moment.
+
+    A step without a due time waits for the timers and events that come before it.
+
+    Attributes:
+        results: the variables of a completed job, which are written once it is the step's turn.
+        process_ids: the processes whose pause makes the step wait for a person.
+    """
+
+    key: int
+    root_key: int
+    moment: Moment
+    results: bytes | None = None
+    process_ids: tuple[str, ...] = ()
+
+
+class MessageLent(Event, tag=111):
+    """A message has gone to another partition, which may return it. `topic` is a digest (`core.waits.lending`)."""
+
+    partition: int
+    topic: int
+    loan: Loan
+
+
+class LoansQueried(Event, tag=112):
+    """A partition was asked which messages it still holds."""
+
+    partition: int
+    question: AskLoans
+
+
+class LoansSettled(Event, tag=113):
+    """A partition has used or returned all messages from before the last question, except for those it holds."""
+
+    partition: int
+    answer: TellLoans
+
+
+class SharingChanged(Event, tag=114):
+    """An instance on another partition may need a message that is lent or held, or no longer does."""
+
+    topic: int
+    is_shared: bool

@@ -201,3 +201,17 @@ class KeyHomesChanged(Event, tag=96):
     time: int
     count: int
     settled: int
+
+
+class RequestDeferred(Event, tag=115):
+    """A request has failed unexpectedly, or depends on one that has. It is tried again later."""
+
+    sender: int
+    request: PartitionRequest
+    time: int
+
+
+class DeferralEnded(Event, tag=116):
+    """The deferred request at this index has taken effect, or a later request has replaced it."""
+
+    index: int

@@ -213,6 +213,10 @@ class Renumber(_Request, tag=16):
     """Marks where a salvage has cut an outbox for another cell. It is never sent (`core.commands.recovery`)."""
 
 
+# The earliest time and the latest expiry among some messages of one topic (`core.waits.lending`).
+Loan: TypeAlias = tuple[int, int]
+
+
 class AskProgress(_Request, tag=17):
     """Asks for a `TellProgress`. It follows the sender's subscriptions up to `last_key` (`core.waits.progress`)."""
 
@@ -221,10 +225,14 @@ class AskProgress(_Request, tag=17):
 
 
 class TellProgress(_Request, tag=18):
-    """Follows all that the sender had for the receiver when the question came, except for these backlogs."""
+    """Follows all that the sender had for the receiver when the question came, except for these backlogs.
+
+    `lent` has the topics whose messages another instance may still return.
+    """
 
     question: AskProgress
     backlogs: list[int]
+    lent: dict[int, Loan] = {}
 
 
 class AskOldest(_Request, tag=19):
@@ -235,6 +243,28 @@ class TellOldest(_Request, tag=20):
     """Since its last answer, the sender has had no timer, message, signal or subscription from before this time."""
 
     time: int
+
+
+class AskLoans(_Request, tag=21):
+    """Asks for a `TellLoans` (`core.waits.lending`). The receiver first drops its copies of the deleted messages.
+
+    `settled` is the number of the last answer that the sender has recorded.
+    """
+
+    number: int
+    settled: int
+    deleted_keys: list[int]
+
+
+class TellLoans(_Request, tag=22):
+    """The topics of which the sender still holds messages.
+
+    Unless `ended` is None, `held` has only what has changed since the question's `settled` answer.
+    """
+
+    number: int
+    held: dict[int, Loan]
+    ended: list[int] | None
 
 
 class FailSubscription(_Request, tag=35):
@@ -265,4 +295,6 @@ PartitionRequest: TypeAlias = (
     | TellProgress
     | AskOldest
     | TellOldest
+    | AskLoans
+    | TellLoans
 )

@@ -94,6 +94,24 @@ class AttachmentTable:
         self.needs_paging = False
         self._first_on_disk = None
 
+    def load(self, key: int, skipped_pieces: int) -> None:
+        """Bring an attachment and its last pieces into memory, where their deletion can be rolled back."""
+        row = self._take_row(key)
+        self.add(row)
+        for piece_key in range(key + 1 + skipped_pieces, row.next_piece_key):
+            if piece_key not in self.pieces:
+                page = self._pages.read(piece_key)
+                self._pages.drop(page)
+                self.add(page.pieces[0])
+
+    def _take_row(self, key: int) -> Attachment:
+        if key in self.rows:
+            return self.rows.pop(key)
+        page = self._pages.read(key)
+        self._pages.drop(page)
+        self._first_on_disk = None
+        return page.attachments[0]
+
     def _begin(self, event: e.AttachmentBegun) -> None:
         self._state.last_key = event.attachment.piece_keys.stop - 1
         self.add(event.attachment)
@@ -104,11 +122,7 @@ class AttachmentTable:
         self.add(replace(row, missing_pieces=row.missing_pieces - 1))
 
     def _delete(self, event: e.AttachmentDeleted) -> None:
-        if (row := self.rows.pop(event.key, None)) is None:
-            page = self._pages.read(event.key)
-            self._pages.drop(page)
-            (row,) = page.attachments
-            self._first_on_disk = None
+        row = self._take_row(event.key)
         for key in range(row.key + 1 + event.kept_pieces, row.next_piece_key):
             if self.pieces.pop(key, None) is None:
                 self._pages.drop(Page(key, Kind.PIECES, 0))

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tables.holds import Hold, KeptSignals, find_turn
 from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.core.tables.loans import Loans
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 
 if TYPE_CHECKING:
@@ -27,12 +28,14 @@ class _Tables(Protocol):
     due: DueTimes
     holds: dict[int, Hold]
     kept_signals: KeptSignals
+    loans: dict[int, Loans]
+    shared_topics: set[int]
 
     def restore_message(self, message: Message) -> None: ...
 
 
 class OrderAppliers:
-    """Changes the holds and the kept signals of one state."""
+    """Changes the holds, the loans and the kept signals of one state."""
 
     def __init__(self, state: _Tables) -> None:
         self._state = state
@@ -46,6 +49,11 @@ class OrderAppliers:
             e.SignalKept: lambda event: state.kept_signals.add(event.signal),
             e.SignalsDropped: lambda event: state.kept_signals.drop(event.count),
             e.BranchEnded: self._end_branch,
+            e.StepDelayed: self._hold_step,
+            e.MessageLent: lambda event: state.loans.setdefault(event.partition, Loans()).add(event.topic, event.loan),
+            e.LoansQueried: lambda event: state.loans[event.partition].note_question(event.question),
+            e.LoansSettled: self._settle_loans,
+            e.SharingChanged: self._change_sharing,
         }
 
     def _hold_timer(self, event: e.TimerHeld) -> None:
@@ -82,12 +90,28 @@ class OrderAppliers:
     def _end_branch(self, event: e.BranchEnded) -> None:
         self._state.instances[event.key].branch_ended_at = event.time
 
+    def _hold_step(self, event: e.StepDelayed) -> None:
+        self._state.holds[event.key] = Hold(event.moment.time, step=event)
+
+    def _settle_loans(self, event: e.LoansSettled) -> None:
+        left = self._state.loans.pop(event.partition).settle(event.answer)
+        if left.held or left.recent:
+            self._state.loans[event.partition] = left
+
+    def _change_sharing(self, event: e.SharingChanged) -> None:
+        if event.is_shared:
+            self._state.shared_topics.add(event.topic)
+        else:
+            self._state.shared_topics.discard(event.topic)
+
 
 def shift_order(state: _Tables, milliseconds: int) -> None:
-    """Move the times of holds and kept signals back with the clock. Events share these rows, so they are copied."""
+    """Move the times of holds, loans and kept signals back with the clock. Rows that events share are copied."""
     for hold in state.holds.values():
         if hold.due:
             hold.due = max(hold.due - milliseconds, 1)
         hold.arrivals = [replace(arrival, time=arrival.time - milliseconds) for arrival in hold.arrivals]
+    for loans in state.loans.values():
+        loans.shift(milliseconds)
     kept = state.kept_signals
     kept.signals = [replace(signal, sent_at=signal.sent_at - milliseconds) for signal in kept.signals]

@@ -72,6 +72,9 @@ def list_memory(state: State) -> rows.Tables:
         cluster_variables=state.cluster_variables.rows,
         holds=state.holds,
         kept_signals=state.kept_signals,
+        loans=state.loans,
+        shared_topics=sorted(state.shared_topics),
+        deferred_requests=state.deferred_requests,
     )
 
 
@@ -116,6 +119,9 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.restore_shares(tables.job_shares)
     state.holds = tables.holds
     state.kept_signals = tables.kept_signals
+    state.loans = tables.loans
+    state.shared_topics = set(tables.shared_topics)
+    state.deferred_requests = tables.deferred_requests
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:

@@ -54,6 +54,7 @@ from flowplane_engine.core.tables.instances import (
 )
 from flowplane_engine.core.tables.job_queue import JobQueue, rank_priority, read_priority
 from flowplane_engine.core.tables.job_shares import JobShare, JobShares
+from flowplane_engine.core.tables.loans import Loans
 from flowplane_engine.core.tables.loop_progress import LoopProgress
 from flowplane_engine.core.tables.message_buffer import Message, MessageBuffer
 from flowplane_engine.core.tables.outbox import Outbox
@@ -143,6 +144,10 @@ class State:
         # What waits for its turn, by the key of its timer or subscription. That may be paged out.
         self.holds: dict[int, Hold] = {}
         self.kept_signals = KeptSignals()
+        # The loans by partition, and the topics of lent or held messages for which another partition waits.
+        self.loans: dict[int, Loans] = {}
+        self.shared_topics: set[int] = set()
+        self.deferred_requests: list[e.RequestDeferred] = []
         # When a process was last paused or resumed, or a tree stopped or continued. No snapshot has this.
         self.pauses_changed_at = 0
 
@@ -234,6 +239,7 @@ class State:
             e.VariablesSet: self._set_variables,
             e.VariablesCopied: self._copy_variables,
             e.VariableAppended: self._append_to_variable,
+            e.ChangeNoted: self._note_change,
             e.LoopStarted: self._start_loop,
             e.LoopItemCompleted: self._complete_item,
             e.LoopEnded: self._end_loop,
@@ -274,6 +280,8 @@ class State:
             e.SignalBroadcast: self._broadcast_signal,
             e.RequestSent: self._send_request,
             e.RequestReceived: self._receive_request,
+            e.RequestDeferred: self._defer_request,
+            e.DeferralEnded: self._end_deferral,
             e.RequestsDelivered: self._drop_requests,
             e.RemoteSubscribed: self._add_remote_subscription,
             e.RemoteUnsubscribed: self._remove_remote_subscription,
@@ -451,6 +459,9 @@ class State:
     def _append_to_variable(self, event: e.VariableAppended) -> None:
         items = self.open_scopes.read_fields(self.instances[event.key])[event.name]
         self._set_variables(e.VariablesSet(event.key, join({event.name: append_item(bytes(items), event.item)})))
+
+    def _note_change(self, event: e.ChangeNoted) -> None:
+        self.instances[event.key].noted_changes = event.changes
 
     def _start_loop(self, event: e.LoopStarted) -> None:
         instance = self.instances[event.key]
@@ -905,6 +916,12 @@ class State:
 
     def _receive_request(self, event: e.RequestReceived) -> None:
         self.received[event.sender] = event.number
+
+    def _defer_request(self, event: e.RequestDeferred) -> None:
+        self.deferred_requests.append(event)
+
+    def _end_deferral(self, event: e.DeferralEnded) -> None:
+        del self.deferred_requests[event.index]
 
     def _drop_requests(self, event: e.RequestsDelivered) -> None:
         self.outboxes[event.receiver].drop_through(event.number)

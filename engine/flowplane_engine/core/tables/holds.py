@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from flowplane_engine.core.records.events import Arrival
+from flowplane_engine.core.records.events import Arrival, StepDelayed
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
 
 # A time, a rank within that millisecond, and a key or number. Lower turns come first.
@@ -31,12 +31,13 @@ def find_turn(arrival: Arrival) -> Turn:
 
 
 class Hold(msgspec.Struct, array_like=True, gc=False):
-    """A timer with its `due` time, or a subscription with its owner and its arrivals in the order of their turns."""
+    """A timer or `step` with its `due` time, or a subscription with its owner and its arrivals in their order."""
 
     due: int = 0
     owner_key: int = 0
     arrivals: list[Arrival] = []
     is_released: bool = False
+    step: StepDelayed | None = None
 
     @property
     def time(self) -> int:

@@ -44,6 +44,7 @@ class ElementInstance:
         first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.
         kept: activities that completed in here and can be compensated.
         is_compensating: a completed activity that is active again, to be undone.
+        noted_changes: see `ChangeNoted`.
         branch_ended_at: of a join or scope, when the last of its tokens so far has ended (`core.flow.moments`).
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.flow.tracing`.
@@ -77,6 +78,7 @@ class ElementInstance:
     listening = RareField[Listening | None](None)
     kept = RareField(NO_INSTANCES)
     branch_ended_at = RareField(0)
+    noted_changes: RareField[dict[str, bool] | None] = RareField(None)
     correlation_key = RareField("")
     traceparent = RareField("")
     business_id = RareField("")

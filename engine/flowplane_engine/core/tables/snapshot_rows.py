@@ -15,12 +15,19 @@ import msgspec
 from msgspec.structs import astuple
 
 from flowplane_engine.core.records.attachment_rows import Attachment, AttachmentPiece
-from flowplane_engine.core.records.events import BacklogPostponed, IncidentReason, SignalPostponed, Step
+from flowplane_engine.core.records.events import (
+    BacklogPostponed,
+    IncidentReason,
+    RequestDeferred,
+    SignalPostponed,
+    Step,
+)
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import AddResource, ClusterVariable, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.tables.holds import Hold, KeptSignals
 from flowplane_engine.core.tables.job_shares import JobShares
+from flowplane_engine.core.tables.loans import Loans
 from flowplane_engine.core.tables.start_keys import StartKeysRow
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
@@ -81,6 +88,7 @@ class InstanceRow(_Row):
     terminated_count: int = 0
     types: dict[str, str] | None = None
     branch_ended_at: int = 0
+    noted_changes: dict[str, bool] | None = None
 
 
 class JobRow(_Row, tag_field="kind", tag=1):
@@ -223,6 +231,9 @@ class Tables(_Row):
     cluster_variables: list[ClusterVariable] = []
     holds: dict[int, Hold] = {}
     kept_signals: KeptSignals = msgspec.field(default_factory=KeptSignals)
+    loans: dict[int, Loans] = {}
+    shared_topics: list[int] = []
+    deferred_requests: list[RequestDeferred] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -17,7 +17,6 @@ from flowplane_engine.core.flow.command_limits import (
     has_room,
 )
 from flowplane_engine.core.flow.juel_steps import JuelStep, continue_after, end_interrupted
-from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.savepoints import block_receiver, contain, take_savepoint
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
@@ -29,6 +28,7 @@ from flowplane_engine.core.records.events import (
     IncidentReason,
     ListeningChanged,
     MessageSubscribed,
+    Moment,
     SignalContinued,
     SignalPostponed,
     SignalSubscribed,
@@ -125,8 +125,8 @@ class EventCatcher:
             case EventType.SIGNAL:
                 signal: str = event.name.evaluate(context, "string")
                 since = opened_at
-                if moment is not None and (served := moment.served) and served.name == signal and served.is_once:
-                    since = served.listens_since
+                if moment is not None and moment.served and moment.served[0] == signal:
+                    _, since = moment.served
                 return lambda key, owner_key: SignalSubscribed(key, owner_key, index, signal, opened_at, since)
             case EventType.CONDITIONAL:
                 return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)

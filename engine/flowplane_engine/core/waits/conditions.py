@@ -61,6 +61,7 @@ class Conditions:
         self._tokens.emit(
             ConditionScheduled(subscription.key, self._state.now + self._tokens.budgets.memory_limits.pause_ms)
         )
+        self._catcher.turns.steps.keep_moment(subscription)
         self._tokens.chains.put_off(subscription.owner, subscription.due)
 
     def check(self, subscription: ConditionSubscription) -> None:

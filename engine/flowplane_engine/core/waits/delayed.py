@@ -11,8 +11,8 @@ from flowplane_engine.core.tables.topics import FEW_ENTRIES
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.core.flow.moments import Moment
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.events import Moment
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message

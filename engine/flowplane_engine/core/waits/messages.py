@@ -13,7 +13,6 @@ from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from flowplane_engine.core.flow.command_limits import find_excess, has_room
-from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.savepoints import block_receiver, contain, take_savepoint
 from flowplane_engine.core.flow.tracing import clean_traceparent
 from flowplane_engine.core.partitioning import partition_of_key
@@ -25,6 +24,7 @@ from flowplane_engine.core.records.events import (
     MessagePublished,
     MessageRestored,
     MessageReturned,
+    Moment,
     RemoteSubscribed,
     RemoteUnsubscribed,
     WaitEnded,
@@ -38,6 +38,7 @@ from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
 from flowplane_engine.core.waits.delayed import find_cause, list_available
+from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
 
 if TYPE_CHECKING:
@@ -415,6 +416,8 @@ class MessageBroker:
             self.take_back(delivery)
         else:
             self._tokens.send(home, ReturnMessage(delivery))
+            if self._state.holds and (delivery.name, delivery.correlation_key) in self._state.message_subscriptions:
+                self._turns.progress.note_return(home, find_topic(delivery))
 
     def put_back(self, delivery: DeliverMessage) -> None:
         """Like `give_back`, but run no step on this partition."""
@@ -429,6 +432,7 @@ class MessageBroker:
         """Add the subscription of an instance on another partition, and send it the buffered messages."""
         self._tokens.emit(RemoteSubscribed(subscription))
         self._turns.progress.note_subscription(subscription.key)
+        self._turns.lending.note_subscription(subscription)
         self._send_buffered(subscription)
 
     def _send_buffered(self, subscription: Subscribe, after: int = 0) -> None:
@@ -450,6 +454,7 @@ class MessageBroker:
         self._tokens.written_bytes += len(message.variables)
         receiver = partition_of_key(subscription.key)
         delivery = self._make_delivery(message, subscription)
+        self._turns.lending.lend(receiver, delivery)
         delivery.served_key = self._turns.progress.find_served_key(receiver)
         if subscription.is_once:
             self.unsubscribe(subscription.key, message.name, message.correlation_key)
@@ -463,6 +468,8 @@ class MessageBroker:
         """Offer a returned message to the other instances of its process."""
         # A subscription that had no room subscribes again when its incident is resolved.
         self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
+        if self._turns.lending.is_recalled(delivery.message_key):
+            return
         self._state.pages.load_subscribers((delivery.name, delivery.correlation_key))
         self._offer(self._buffer_again(delivery), {delivery.process_id})
 

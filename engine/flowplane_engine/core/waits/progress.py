@@ -7,11 +7,11 @@ compared for that. Only the leader's memory has the answers, and a new leader as
 from __future__ import annotations
 
 from collections import defaultdict
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
-from flowplane_engine.core.records.requests import AskProgress, TellProgress
+from flowplane_engine.core.records.requests import AskProgress, Loan, TellProgress
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -30,6 +30,8 @@ class Peer:
         delivered_until: all that it had acknowledged at this time has arrived.
         served_key: it has got the subscriptions up to this key, and has sent them its buffered messages.
         backlogs: the subscriptions for which it has further buffered messages.
+        lent: as in its last `TellProgress`.
+        returned: for topics with further subscriptions here, the number of the request that has returned a message.
         silent_since: when the first unanswered question was sent, or 0.
         asked_at, asked_number: the time and the request's number of the last question.
         subscribed_key: the highest key among its subscriptions that have arrived here.
@@ -38,6 +40,8 @@ class Peer:
     delivered_until: int = 0
     served_key: int = 0
     backlogs: frozenset[int] = frozenset()
+    lent: dict[int, Loan] = field(default_factory=dict)
+    returned: dict[int, int] = field(default_factory=dict)
     silent_since: int = 0
     asked_at: int = 0
     asked_number: int = 0
@@ -72,9 +76,9 @@ class Progress:
                 peer.asked_number = outbox.sent
         self.wanted.clear()
 
-    def answer(self, sender: int, question: AskProgress) -> None:
+    def answer(self, sender: int, question: AskProgress, lent: dict[int, Loan]) -> None:
         """Answer behind all that is in the outbox."""
-        self._tokens.send(sender, TellProgress(question, self._list_backlogs(sender)))
+        self._tokens.send(sender, TellProgress(question, self._list_backlogs(sender), lent))
 
     def take_answer(self, sender: int, answer: TellProgress) -> None:
         """Note an answer. One from before a step of the clock backwards proves no time."""
@@ -82,8 +86,15 @@ class Progress:
         peer.silent_since = 0
         peer.served_key = max(peer.served_key, answer.question.last_key)
         peer.backlogs = frozenset(answer.backlogs)
+        peer.lent = answer.lent
+        peer.returned = {topic: number for topic, number in peer.returned.items() if number > peer.asked_number}
         if answer.question.asked_at <= self._state.now:
             peer.delivered_until = answer.question.asked_at
+
+    def note_return(self, home: int, topic: int) -> None:
+        """Note that a message has just been returned, and may be sent here again."""
+        self.peers[home].returned[topic] = self._state.outboxes[home].sent
+        self.wanted.add(home)
 
     def note_subscription(self, key: int) -> None:
         """Note that another partition's subscription has arrived. They come in the order of their keys."""
@@ -92,7 +103,7 @@ class Progress:
 
     def find_served_key(self, receiver: int) -> int:
         """Return the `served_key` for a delivery, which saves most questions about competing messages."""
-        if self._state.backlogs and self._list_backlogs(receiver):
+        if self._state.shared_topics or (self._state.backlogs and self._list_backlogs(receiver)):
             return 0
         return self.peers[receiver].subscribed_key
 

@@ -16,6 +16,7 @@ from flowplane_engine.core.waits.backlogs import is_stopped
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.holds import Hold
     from flowplane_engine.core.tables.message_buffer import Message
 
 ROUND_MS: Final = 5000
@@ -99,7 +100,7 @@ class Retention:
         """Ask and answer. The timers before `processed_until` have fired or are held."""
         state = self._state
         if (self._kept or state.kept_signals.signals) and state.now >= self._next_round_at:
-            self._next_round_at = _find_next_round(state.now)
+            self._next_round_at = find_next_round(state.now)
             if state.format >= OUTAGES_FORMAT:
                 self._ask()
             elif not self._tokens.cells.lacks_subscriptions:
@@ -125,7 +126,7 @@ class Retention:
 
     def _plan_round(self) -> None:
         if not self._kept and not self._state.kept_signals.signals:
-            self._next_round_at = _find_next_round(self._state.now)
+            self._next_round_at = find_next_round(self._state.now)
 
     def _ask(self) -> None:
         state = self._state
@@ -146,8 +147,7 @@ class Retention:
             self._oldest_for = {asker: min(time, received) for asker, time in self._oldest_for.items()}
             self._oldest_received = None
         # A stopped tree may wait for a person for weeks, and must not make all partitions keep everything.
-        times = [hold.time for key, hold in state.holds.items() if not is_stopped(state, key)]
-        times += self._tokens.moments.list_postponed_times()
+        times = [hold.time for key, hold in state.holds.items() if not self._stands_still(key, hold)]
         times += [postponed.signal.sent_at for postponed in state.signals]
         for outbox in state.outboxes.values():
             times += map(_read_time, outbox.pending)
@@ -161,6 +161,10 @@ class Retention:
                 self._tokens.send(asker, requests.TellOldest(time))
         self._askers.clear()
 
+    def _stands_still(self, key: int, hold: Hold) -> bool:
+        is_paused = hold.step is not None and not self._state.paused.isdisjoint(hold.step.process_ids)
+        return is_paused or is_stopped(self._state, key)
+
     def _settle(self, time: int) -> None:
         self._settled_at = time
         for key, expires_at in list(self._kept.items()):
@@ -171,7 +175,7 @@ class Retention:
             self._tokens.emit(SignalsDropped(count))
 
 
-def _find_next_round(now: int) -> int:
+def find_next_round(now: int) -> int:
     """All partitions ask at the same times, so that their questions and answers share batches."""
     return (now // ROUND_MS + 1) * ROUND_MS
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element
 
 Receiver: TypeAlias = MessageSubscription | SignalSubscription
 Rival: TypeAlias = Timer | Receiver
@@ -29,7 +30,7 @@ def list_rivals(wait: Rival) -> list[Rival]:
     while (scope := inner.parent) is not None:
         nested += [other for other in scope.waits if isinstance(other, Rival)]
         if scope.child_count > 1:
-            can_end_all = is_timer and _is_disruptive(wait)
+            can_end_all = is_timer and is_disruptive(wait)
             for sibling in _sample_children(scope):
                 if sibling is not inner:
                     parallel += _list_waits(sibling, is_complete=can_end_all and sibling.element is not inner.element)
@@ -42,12 +43,46 @@ def list_rivals(wait: Rival) -> list[Rival]:
             rivals.append(other)
         else:
             parallel.append(other)
-    if parallel and not _is_disruptive(wait):
+    if parallel and not is_disruptive(wait):
         joins = _find_last_joins(wait)
-        parallel = [
-            it for it in parallel if shares_key(wait, it) or _is_disruptive(it) or _find_last_joins(it) != joins
-        ]
+        parallel = [it for it in parallel if shares_key(wait, it) or is_disruptive(it) or _find_last_joins(it) != joins]
     return rivals + parallel
+
+
+def list_rivals_of_end(instance: ElementInstance) -> Iterator[Rival]:
+    """Yield the waits that compete with an instance's end, as after a job's result."""
+    yield from (wait for wait in instance.waits if isinstance(wait, Rival))
+    inner = instance
+    while (scope := inner.parent) is not None:
+        waits = [wait for wait in scope.waits if isinstance(wait, Rival)]
+        for sibling in _sample_children(scope):
+            if sibling is not inner:
+                waits += _list_waits(sibling, is_complete=False)
+        yield from (wait for wait in waits if competes_with_end(wait, instance))
+        inner = scope
+
+
+def competes_with_end(wait: Rival, instance: ElementInstance) -> bool:
+    """Return whether a wait can end an instance of its tree, or be ended by what follows that instance.
+
+    A reminder on a surrounding scope does not hold up the work in it. It competes only with the end of that scope.
+    """
+    if wait.owner is instance or is_disruptive(wait):
+        return True
+    if _surrounds(wait.owner, instance):
+        return _ends_owner(wait)
+    return _can_disrupt(instance.element, instance)
+
+
+def interrupts(wait: Rival, instance: ElementInstance) -> bool:
+    """Return whether a wait's event ends an instance at once."""
+    return wait.element.is_interrupting and _surrounds(wait.owner, instance)
+
+
+def _surrounds(scope: ElementInstance, instance: ElementInstance | None) -> bool:
+    while instance is not None and instance is not scope:
+        instance = instance.parent
+    return instance is not None
 
 
 def shares_key(wait: Rival, other: Rival) -> bool:
@@ -61,10 +96,14 @@ def _ends_owner(wait: Rival) -> bool:
     return wait.element is wait.owner.element or wait.element.is_interrupting
 
 
-def _is_disruptive(wait: Rival) -> bool:
-    """Return whether a wait's token can go on to end a parallel branch, also after its process has returned."""
-    element = wait.element
-    caller = wait.owner.process_instance.parent
+def is_disruptive(wait: Rival) -> bool:
+    """Return whether a wait's token can go on to end a parallel branch, or to decide by its variables."""
+    return _can_disrupt(wait.element, wait.owner)
+
+
+def _can_disrupt(element: Element, owner: ElementInstance) -> bool:
+    """Return whether an element's token can go on to end a parallel branch, also after its process has returned."""
+    caller = owner.process_instance.parent
     while element.index not in find_race_facts(element.process).disruptive:
         if caller is None:
             return False

@@ -1,4 +1,4 @@
-"""Decides whether it is the turn of a timer, message or signal, and holds it otherwise (ADR 54).
+"""Decides whether it is the turn of a timer, message, signal or job's result, and holds it otherwise (ADR 54).
 
 Each waits for the rivals that come before it. A timer also waits for every partition that may still have something for
 a rival, however long that takes. A message waits like that only for the partition of its own correlation key.
@@ -9,24 +9,40 @@ from __future__ import annotations
 from collections import OrderedDict, defaultdict
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.flow.moments import Moment
 from flowplane_engine.core.flow.race_facts import find_race_facts
-from flowplane_engine.core.records.events import Arrival, ArrivalHeld, ArrivalTaken, HoldEnded, HoldReleased, TimerHeld
+from flowplane_engine.core.records.events import (
+    Arrival,
+    ArrivalHeld,
+    ArrivalTaken,
+    HoldEnded,
+    HoldReleased,
+    Moment,
+    TimerHeld,
+)
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.holds import BUFFERED_RANK, LIVE_RANK, TIMER_RANK, Turn, find_turn
-from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription, Timer
+from flowplane_engine.core.tables.instances import MessageSubscription, PostponedStep, SignalSubscription, Timer
 from flowplane_engine.core.waits.delayed import list_available
+from flowplane_engine.core.waits.delayed_steps import DelayedSteps
+from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
 from flowplane_engine.core.waits.progress import Progress
-from flowplane_engine.core.waits.rivals import Receiver, Rival, list_rivals, shares_key
+from flowplane_engine.core.waits.rivals import (
+    Receiver,
+    Rival,
+    competes_with_end,
+    list_rivals,
+    list_rivals_of_end,
+    shares_key,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import TellProgress
-    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.tables.instances import ElementInstance, Job
 
 _RETRY_MS: Final = 1000
 _CATCH_UP_MS: Final = 60_000
@@ -52,6 +68,8 @@ class Turns:
     def restart(self) -> None:
         """Forget what was known, and check every hold again."""
         self.progress = Progress(self._tokens)
+        self.lending = Lending(self._tokens)
+        self.steps = DelayedSteps(self._tokens)
         self.woken: OrderedDict[int, None] = OrderedDict()
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
@@ -92,16 +110,18 @@ class Turns:
         return True
 
     def dismiss(self, key: int) -> None:
-        """Let nothing wait for a wait that has ended or stands still, and end its hold if it is a timer."""
+        """Let nothing wait for a wait that has ended or stands still, and end its hold if it is a timer or step."""
         hold = self._state.holds.get(key)
         if hold is not None and hold.due:
             self._tokens.emit(HoldEnded(key))
+            if hold.step is not None:
+                self.steps.forget(hold.step)
         self.wake(key)
 
     def release(self, key: int) -> None:
         """Let a held timer fire without waiting for other partitions. Raises `CommandRejected`."""
         hold = self._state.holds.get(key)
-        if hold is None or not hold.due or hold.is_released:
+        if hold is None or not hold.due or hold.step or hold.is_released:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No timer with the key {key} waits for another partition.")
         self._release(key)
 
@@ -119,6 +139,77 @@ class Turns:
                     return True
             scope = scope.parent
         return False
+
+    # The ends of elements ---------------------------------------------------------------------------------------------
+
+    def may_be_behind(self, job: Job) -> bool:
+        """Return whether a job's result could overtake a timer, because that is held or has not been looked at."""
+        state = self._state
+        if state.holds:
+            return True
+        if state.format < OUTAGES_FORMAT or not state.outboxes:
+            return False
+        return find_race_facts(job.owner.root.element.process).listens and (state.due.first or state.now) < state.now
+
+    def list_earlier(self, instance: ElementInstance) -> list[Rival]:
+        """Return the timers and held events that must come before an instance's end."""
+        root = instance.root
+        if not find_race_facts(root.element.process).listens or instance.is_cancelled:
+            return []
+        moments = self._tokens.moments
+        rivals = list_rivals_of_end(instance)
+        if root.key in moments:
+            # The cause of these steps has waited for all other rivals.
+            rivals = (wait for wait in instance.waits if isinstance(wait, Timer))
+        time = moments.find_time(instance)
+        earlier = (rival for rival in rivals if 0 < self._find_time(rival) < time)
+        return [rival for rival in earlier if not isinstance(rival, Timer) or self._is_overdue(rival)]
+
+    def admit_end(self, instance: ElementInstance) -> bool:
+        """Return whether an instance ends now. Its last step is held otherwise."""
+        if any(type(wait) is PostponedStep and not wait.due for wait in instance.waits):
+            return False
+        if not self.list_earlier(instance):
+            return True
+        self.hold_end(instance)
+        return False
+
+    def hold_end(self, instance: ElementInstance, results: bytes | None = None) -> None:
+        """Hold an instance's last step, with the results of its job if these must wait too."""
+        self.woken[self.steps.hold_end(instance, results)] = None
+
+    def admit_step(self, step: PostponedStep) -> bool:
+        """Return whether a held step's turn has come. It also waits for a timer that a pause has stopped since."""
+        state = self._state
+        hold = state.holds[step.key]
+        rivals = [rival for rival in list_rivals_of_end(step.owner) if 0 < self._find_time(rival) < hold.due]
+        if not rivals:
+            return True
+        last = max(rivals, key=self._find_time)
+        self._blocked[last.key][step.key] = None
+        if last.key in state.holds:
+            if hold.is_released and not self._is_released(last):
+                self._release(last.key)
+        elif not state.is_held(last.owner):
+            # That timer may get a later time instead of firing.
+            self._blocked[_RETRY][step.key] = None
+        return False
+
+    def _find_time(self, rival: Rival) -> int:
+        """Return the time of a timer, or of the event that a subscription holds, or 0."""
+        if isinstance(rival, Timer):
+            return rival.due
+        hold = self._state.holds.get(rival.key)
+        return 0 if hold is None else hold.time
+
+    def _find_earlier_step(self, wait: Rival, time: int) -> list[int]:
+        for step in self.steps.list_waiting(wait.owner.root.key):
+            hold = self._state.holds[step.key]
+            if hold.due < time and competes_with_end(wait, step.owner):
+                if self._is_released(wait) and not hold.is_released:
+                    self._release(step.key)
+                return [step.key]
+        return []
 
     # Messages and signals ---------------------------------------------------------------------------------------------
 
@@ -146,6 +237,7 @@ class Turns:
     def _add_arrival(self, receiver: Receiver, arrival: Arrival) -> None:
         self._tokens.written_bytes += len(arrival.content.variables)
         self._tokens.emit(ArrivalHeld(receiver.key, receiver.owner.key, arrival))
+        self.lending.note_arrival(receiver.key, arrival)
         self.wake(receiver.key)
 
     def drop_messages(self, message_keys: set[int]) -> None:
@@ -181,7 +273,8 @@ class Turns:
             moment.message_key = content.message_key
         elif isinstance(receiver, SignalSubscription):
             moment.signal_number = content.number
-            moment.served = receiver
+            if receiver.is_once:
+                moment.served = receiver.name, receiver.listens_since
         earlier = moments.get(root_key)
         if earlier is None or earlier.time <= moment.time:
             moments[root_key] = moment
@@ -194,23 +287,20 @@ class Turns:
     # What comes first -------------------------------------------------------------------------------------------------
 
     def _must_wait(self, wait: Rival, turn: Turn, *, is_own_rival: bool = False) -> bool:
-        if isinstance(wait, Timer) and not self._is_released(wait):
+        has_steps = self.steps.by_tree and wait.owner.root.key in self.steps.by_tree
+        if has_steps and isinstance(wait, Timer) and not self._is_released(wait):
             now = self._state.now
-            is_catching_up = 0 < self._tokens.moments.find_postponed_time(wait.owner.root.key) < wait.due
+            is_catching_up = self.steps.is_catching_up(wait.owner.root.key, wait.due)
             # An endless loop must not hold the timer that ends it.
-            if (
-                is_catching_up
-                and self._catching_up_since.setdefault(wait.key, now) > now - _CATCH_UP_MS
-                and self._can_hold()
-            ):
+            if is_catching_up and self._catching_up_since.setdefault(wait.key, now) > now - _CATCH_UP_MS:
                 self._blocked[_RETRY][wait.key] = None
                 return True
         rivals = list_rivals(wait)
         if is_own_rival:
             rivals.append(wait)
-        if not rivals:
-            return False
         blockers = self._find_earlier(wait, turn, rivals)
+        if has_steps:
+            blockers = blockers or self._find_earlier_step(wait, turn[0])
         if not self._is_released(wait):
             blockers = blockers or self._find_unheard(wait, turn[0], rivals)
         if not blockers or not self._can_hold():
@@ -281,7 +371,7 @@ class Turns:
     def _find_unheard(self, wait: Rival, time: int, rivals: list[Rival]) -> list[int]:
         """Ask the partitions that may still have something earlier for a rival, and return what to wait for."""
         state = self._state
-        if not state.outboxes or not self._tokens.can_use_format(OUTAGES_FORMAT):
+        if not rivals or not state.outboxes or not self._tokens.can_use_format(OUTAGES_FORMAT):
             return []
         progress = self.progress
         is_timer = isinstance(wait, Timer)
@@ -307,7 +397,23 @@ class Turns:
                     blockers = [rival.key, partition]
             if is_timer and any(it.signal.name == rival.name and it.signal.sent_at < time for it in state.signals):
                 blockers = [rival.key, _RETRY]
+            if is_timer and isinstance(rival, MessageSubscription):
+                blockers = blockers or self._find_lenders(rival, time)
         return blockers
+
+    def _find_lenders(self, rival: MessageSubscription, time: int) -> list[int]:
+        """Return what to wait for if another instance has an earlier message, which it may still pass on."""
+        if self.lending.may_return(rival, time):
+            return [rival.key, _RETRY]
+        for home in self._list_sources(rival):
+            peer = self.progress.peers[home]
+            if peer.lent or peer.returned:
+                topic = find_topic(rival)
+                if topic in peer.returned:
+                    self.progress.wanted.add(home)
+                if topic in peer.returned or may_reach(peer.lent.get(topic), rival, time):
+                    return [rival.key, home]
+        return []
 
     def _list_sources(self, receiver: Receiver) -> Iterable[int]:
         if isinstance(receiver, SignalSubscription):

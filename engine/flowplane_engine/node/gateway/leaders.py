@@ -18,6 +18,7 @@ from flowplane_engine.node.gateway.homes import Homes
 from flowplane_engine.node.gateway.own_protocol import OWN_CALLS
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.node.partitions.defects import SETTINGS_KEY, list_deferred
 from flowplane_engine.node.server.dispatch import explain_error
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
@@ -163,6 +164,10 @@ class Leaders:
             is_delivered = await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS, waits_for_link=False)
             if not is_delivered:
                 raise Refused("The change is stored, but has not reached all cells yet.", RpcStatus.UNAVAILABLE)
+        is_change = name in _DEPLOYMENTS or name in _SETTINGS or name in _CONTROLS
+        if is_change and (failed := list_deferred(self._node)) and failed & _list_changed_keys(name, response):
+            reason = "The change is stored, but a partition has failed to apply it. See the cluster's problems."
+            raise Refused(reason, RpcStatus.INTERNAL)
         return response
 
     async def _start_with_key(self, partition: int, name: str, request: Any) -> Any:
@@ -185,3 +190,18 @@ class Leaders:
             message = f"An instance in cell {cell} may wait for this message, but that cell does not answer."
             raise Refused(f"{message} Nothing was done. Try again, or publish the message.", RpcStatus.UNAVAILABLE)
         return await correlate(request)
+
+
+def _list_changed_keys(name: str, response: Any) -> set[int]:
+    """Return the keys of a deployment's versions, or the key that stands for settings."""
+    if name == "DeployPreviewed":
+        return {version.key for version in response.items}
+    if name == "DeployProcess":
+        return {process.processDefinitionKey for process in response.processes}
+    if name == "DeployResource":
+        return {
+            it.process.processDefinitionKey or it.form.formKey or it.decisionRequirements.decisionRequirementsKey
+            for it in response.deployments
+            if not it.HasField("decision")
+        }
+    return {SETTINGS_KEY}

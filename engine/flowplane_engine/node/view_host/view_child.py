@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 import msgspec
 
 from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.partitions.defects import describe_defects
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
@@ -300,6 +301,7 @@ class ViewChild:
         progress.common_format = node.find_common_format()
         progress.paused = states[0].controls.paused
         progress.starved = self._reached_limits.list_starved(progress.now)
+        progress.defects = describe_defects(node)
         progress.at_limit = (*self._reached_limits.list_types(progress.now), *progress.starved)
         # A node that loads its state has no variables for a moment, and the view must keep the last ones.
         if node.is_ready and states[0].cluster_variables.rows is not self._sent_variables:

@@ -1,12 +1,16 @@
 """An outage may delay an instance, but does not decide between its timers, messages and signals."""
 
+import json
+from contextlib import suppress
 from random import Random
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from flowplane_engine.core.tables.instances import Job
 from tests.core.paging import Stores, page_out
+from tests.core.partitions import key_at
 from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, limit, model, race
 from tests.languages.bpmn import build as b
 from tests.seeds import seeds
@@ -372,3 +376,168 @@ def test_a_deleted_message_does_not_return_from_its_hold():
     cluster.do(HOME, "cancel_instance", key)
 
     assert b"secret" not in cluster.leaders[HOME].snapshot()
+
+
+@pytest.mark.parametrize("is_cancelled_first", [False, True], ids=["held", "on its way back"])
+def test_a_deleted_message_does_not_return_from_another_partition(is_cancelled_first):
+    cluster, key = begin(model(*race("one", A), ["one", b.catch("go", GO)]))
+    cluster.down = {3}
+    cluster.run(30)
+    message_key = cluster.do(HOME, "publish_message", "A", KEY, b'{"secret": 1}', 1000)
+    cluster.run(10)
+    if is_cancelled_first:
+        cluster.do(AWAY, "cancel_instance", key)
+
+    cluster.do(HOME, "delete_messages", [message_key])
+    cluster.crash(HOME)
+    cluster.run()
+
+    assert not any(b"secret" in leader.snapshot() for leader in cluster.leaders.values())
+
+
+@pytest.mark.parametrize("holder", [HOME, AWAY])
+@pytest.mark.parametrize("other", [HOME, AWAY, 3])
+def test_a_timer_waits_for_the_message_that_another_instance_holds(holder, other):
+    cluster = Outages(model(*race("one", A), ["one", b.catch("b", b.message("B", "=second"))]), partitions=4)
+    key = key_at(HOME, 4)
+    cluster.start(holder, {"id": key, "second": key_at(4, 4)})
+    cluster.down = {4}
+    cluster.run(30)
+    cluster.publish("A", key, ttl=5)
+    cluster.run(1)
+    cluster.start(other, {"id": key, "second": key})
+    cluster.run(60)
+
+    cluster.recover()
+    cluster.run(5)
+
+    assert (cluster.path.count("one-late"), cluster.path.count("one-in-time")) == (1, 1)
+
+
+@pytest.mark.parametrize("delay", [0, 10], ids=["postponed in time", "postponed late"])
+@pytest.mark.parametrize(("seconds", "end"), [(15, "one-in-time"), (30, "one-late")])
+def test_postponed_steps_keep_their_time_under_the_next_leader(delay, seconds, end):
+    cluster, _ = begin(INDIRECT_RACES["postponed steps"][0])
+    cluster.down = {AWAY}
+    cluster.publish("A", KEY)
+    cluster.run(delay)
+    cluster.carry(HOME, AWAY)
+    cluster.crash(AWAY)
+    cluster.run(seconds - delay)
+    cluster.publish("B", KEY, ttl=5 if end == "one-in-time" else 600)
+    cluster.run(60)
+
+    cluster.recover()
+    cluster.run(5)
+
+    assert end in cluster.path
+
+
+_WORK = b.service_task("work")
+_STOP = [b.boundary("stop", "work", A)]
+_ALL = b.subprocess("all", b.start("s"), _WORK, _STOP)
+_LAST_DEADLINE = [b.boundary("last", "work", b.timer("PT50S"))]
+LATE_RESULTS = {
+    "a deadline of the scope": model(*limit(_ALL)),
+    "a reminder of the scope": model(*limit(_ALL, interrupting=False)),
+    "between a reminder and a deadline": model(*limit(_WORK, interrupting=False), _STOP, _LAST_DEADLINE),
+    "reminders": model(_WORK, _STOP, [b.boundary("remind", "work", b.timer(cycle="R9/PT10S"), interrupting=False)]),
+    "a termination": model(b.parallel("fork"), _WORK, _STOP, ["fork", _TIMER, b.end("kill", b.terminate())]),
+    "a condition": model(b.parallel("fork"), _WORK, _STOP, ["fork", _TIMER, *_CHECK], ["check", b.flow("no"), b.end()]),
+    "a user task": model(*limit(b.user_task("work", native=True)), _STOP),
+}
+
+
+def take_late_job(file, down):
+    cluster, _ = begin(file)
+    (job,) = (wait for wait in cluster.leaders[AWAY].state.waits.values() if isinstance(wait, Job))
+    cluster.down = down
+    cluster.run(30)
+    return cluster, job.key
+
+
+@pytest.mark.parametrize("name", LATE_RESULTS)
+def test_a_result_has_the_same_effect_while_a_timer_waits(name):
+    def walk(down):
+        cluster, job_key = take_late_job(LATE_RESULTS[name], down)
+        with suppress(CommandRejected):
+            cluster.do(AWAY, "complete_job", job_key, b'{"paid": true}')
+        cluster.crash(AWAY)
+        cluster.run(60)
+        cluster.recover()
+        cluster.settle()
+        assert not cluster.leaders[AWAY].state.holds
+        return sorted(cluster.path)
+
+    assert walk({HOME}) == walk(set())
+
+
+def test_a_held_result_goes_before_a_later_deadline_that_is_released():
+    cluster, job_key = take_late_job(LATE_RESULTS["between a reminder and a deadline"], {HOME})
+    cluster.do(AWAY, "complete_job", job_key)
+    cluster.run(60)
+    holds = cluster.leaders[AWAY].state.holds
+
+    cluster.do(AWAY, "release_timer", max(holds, key=lambda key: holds[key].due))
+    cluster.run(2)
+
+    assert cluster.path == ["start", "work-deadline", "work-late", "work", "process"]
+
+
+@pytest.mark.parametrize(("name", "reason"), [("a deadline of the scope", "missed"), ("reminders", "Try again")])
+def test_an_error_does_not_overtake_a_timer_that_waits(name, reason):
+    cluster, job_key = take_late_job(LATE_RESULTS[name], {HOME})
+
+    with pytest.raises(CommandRejected, match=reason):
+        cluster.do(AWAY, "throw_error", job_key, "declined")
+
+
+def test_a_job_whose_result_has_missed_its_deadline_is_not_handed_out_again():
+    cluster, job_key = take_late_job(LATE_RESULTS["a deadline of the scope"], {HOME})
+    cluster.do(AWAY, "activate_jobs", "work", 1, 1000)
+    with pytest.raises(CommandRejected, match="missed"):
+        cluster.do(AWAY, "complete_job", job_key)
+
+    cluster.run(60)
+
+    assert cluster.jobs("work") == []
+
+
+@pytest.mark.parametrize("name", ["reminders", "a condition"])
+def test_a_result_that_waits_overwrites_no_later_value(name):
+    cluster, job_key = take_late_job(LATE_RESULTS[name], {HOME})
+    key = cluster.leaders[AWAY].state.waits[job_key].owner.root.key
+    cluster.do(AWAY, "complete_job", job_key, b'{"x":"old","y":1}')
+    cluster.do(AWAY, "set_variables", key, b'{"x":"new"}')
+
+    cluster.recover()
+
+    (finished,) = cluster.leaders[AWAY].take_finished()
+    assert json.loads(finished.variables) == {"id": KEY, "x": "new", "y": 1}
+
+
+def test_a_pause_does_not_let_a_result_overtake_the_timer_that_it_waits_for():
+    cluster, job_key = take_late_job(LATE_RESULTS["a termination"], {HOME})
+    cluster.do(AWAY, "complete_job", job_key)
+    cluster.do(1, "pause_process", "process")
+    cluster.recover()
+    cluster.run(10)
+
+    cluster.leaders[1].pause_process("process", is_paused=False)
+    cluster.run(2)
+
+    assert cluster.path[-3:] == ["t", "kill", "process"]
+    assert "work" not in cluster.path
+
+
+def test_a_message_in_a_lost_partition_holds_no_timer_that_began_after_its_expiry():
+    cluster, _ = begin(PAY)
+    cluster.down = {AWAY}
+    cluster.publish("A", KEY)
+    cluster.run(5)
+    for partition in (HOME, 3):
+        cluster.start(partition, {"id": KEY})
+
+    cluster.run(21)
+
+    assert cluster.path.count("pay-late") == 2

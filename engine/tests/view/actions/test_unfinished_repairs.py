@@ -60,7 +60,7 @@ def test_a_repeat_replaces_no_later_value():
     assert scenario.settle() == "failed"
 
 
-def test_an_expression_without_a_version_is_not_repeated():
+def test_an_expression_without_a_version_is_not_repeated_during_an_upgrade():
     assert RepairScenario(COMPUTE).settle() == "failed"
 
 
@@ -68,6 +68,14 @@ def test_an_expression_with_a_version_is_repeated():
     scenario = RepairScenario(COMPUTE)
     scenario.action = SetVariables(expressions=COMPUTE.expressions, expected_versions={scenario.key: "version"})
     assert scenario.settle() == "pending"
+
+
+@pytest.mark.parametrize(("note", "state"), [(1, "pending"), (2, "failed")])
+def test_a_constant_beside_an_expression_replaces_no_later_value(note, state):
+    scenario = RepairScenario(COMPUTE)
+    scenario.action = SetVariables(expressions=COMPUTE.expressions, variables={"note": Raw(b"1")}, change_id="change")
+    scenario.set(scenario.key, note=note)
+    assert scenario.settle() == state
 
 
 def test_a_stopped_repair_repeats_nothing():

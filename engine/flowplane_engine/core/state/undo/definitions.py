@@ -1,13 +1,15 @@
-"""Undoes deployments, uploads, and the changes of a partition's settings."""
+"""Undoes deployments, uploads, their deletions, and the changes of a partition's settings."""
 
 from __future__ import annotations
 
+from collections.abc import MutableMapping
 from copy import copy, deepcopy
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.state.undo.entries import call, plan_attribute, restore_entry
+from flowplane_engine.core.state.undo.entries import call, plan_all, plan_attribute, plan_copies, restore_entry
 from flowplane_engine.core.tables.instances import element_of
+from flowplane_engine.languages.bpmn.graph import ResourceKind
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.requests import Controls
@@ -68,16 +70,48 @@ def _plan_piece(state: State, event: e.AttachmentContinued) -> Undo:
     return _restore_entries, (table.rows, row.key, row), (table.pieces, row.next_piece_key, None)
 
 
+def _plan_resource_deletion(state: State, event: e.ResourceDeleted) -> Undo:
+    process_id, _ = state.catalogue.identify(event.key)
+    previous = state.catalogue.find_latest(ResourceKind.PROCESS, process_id, without=event.key)
+    return plan_all(
+        plan_copies(state, "latest", "message_starts", "starts_after"),
+        *(plan_copies(it, *_list_tables(it)) for it in (state.catalogue, state.resources, state.processes)),
+        *((restore_entry, state.instances, key, state.instances.get(key)) for key in (event.key, previous)),
+    )
+
+
+def _list_tables(holder: object) -> list[str]:
+    return [name for name, value in vars(holder).items() if isinstance(value, MutableMapping | set)]
+
+
+def _plan_attachment_deletion(state: State, event: e.AttachmentDeleted) -> Undo:
+    state.attachments.load(event.key, event.kept_pieces)
+    return plan_copies(state.attachments, "rows", "pieces")
+
+
+def _plan_homes(state: State, _: e.Event) -> Undo:
+    return call, setattr, state.start_keys, "homes", deepcopy(state.start_keys.homes)
+
+
+def _plan_key_expiry(state: State, event: e.StartKeysExpired) -> Undo:
+    keys = state.start_keys
+    return plan_all(_plan_homes(state, event), plan_copies(keys, "memory_bytes", *_list_tables(keys)))
+
+
 PLANS: Final[dict[type[e.Event], Plan]] = {
     e.ProcessDeployed: _plan_process,
     e.ResourceDeployed: lambda state, event: (call, state.resources.take_back, event.resource.key),
     e.AttachmentBegun: lambda state, event: (restore_entry, state.attachments.rows, event.attachment.key, None),
     e.AttachmentContinued: _plan_piece,
+    e.AttachmentDeleted: _plan_attachment_deletion,
+    e.ResourceDeleted: _plan_resource_deletion,
     e.ControlsChanged: lambda state, _: (_restore_controls, state.controls),
     e.ClusterVariablesSet: lambda state, _: plan_attribute(state, "cluster_variables"),
     e.FormatRaised: lambda state, _: plan_attribute(state, "format"),
     e.FreezeChanged: lambda state, _: plan_attribute(state, "freeze"),
-    e.KeyHomesChanged: lambda state, _: (call, setattr, state.start_keys, "homes", deepcopy(state.start_keys.homes)),
+    e.KeyHomesChanged: _plan_homes,
+    e.StartKeysExpired: _plan_key_expiry,
+    e.PartitionAdded: lambda state, _: plan_copies(state, "partitions", "outboxes", "received", "last_key"),
     e.LogPurged: lambda state, _: plan_attribute(state, "wants_snapshot"),
     e.ShareReceived: lambda state, event: _plan_share(state, event.grant.job_type),
     e.ShareRecorded: lambda state, event: _plan_share(state, event.grant.job_type),

@@ -1,11 +1,11 @@
-"""Undoes the events that hold timers, messages and signals until their turn, or keep signals."""
+"""Undoes the events that hold timers, messages and signals until their turn, lend messages, or keep signals."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.state.undo.entries import plan_attribute, restore_entry
+from flowplane_engine.core.state.undo.entries import call, plan_attribute, plan_copies, restore_entry
 from flowplane_engine.core.tables.instances import Timer
 
 if TYPE_CHECKING:
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.holds import Hold
 
 
-def _plan_timer(state: State, event: e.TimerHeld | e.HoldEnded) -> Undo:
+def _plan_timer(state: State, event: e.TimerHeld | e.StepDelayed | e.HoldEnded) -> Undo:
     return _restore_timer, event.key, state.holds.get(event.key)
 
 
@@ -66,12 +66,32 @@ def _restore_signals(state: State, dropped: list[DeliverSignal], size: int) -> N
         kept.size = size
 
 
+def _plan_loan(state: State, event: e.MessageLent) -> Undo:
+    if (loans := state.loans.get(event.partition)) is None:
+        return restore_entry, state.loans, event.partition, None
+    return restore_entry, loans.recent, event.topic, loans.recent.get(event.topic)
+
+
+def _plan_question(state: State, event: e.LoansQueried) -> Undo:
+    return plan_copies(state.loans[event.partition], "asked", "recent", "question", "deleted_keys")
+
+
+def _plan_sharing(state: State, event: e.SharingChanged) -> Undo:
+    topics = state.shared_topics
+    return call, topics.add if event.topic in topics else topics.discard, event.topic
+
+
 PLANS: Final[dict[type[e.Event], Plan]] = {
     e.TimerHeld: _plan_timer,
+    e.StepDelayed: _plan_timer,
     e.HoldEnded: _plan_timer,
     e.HoldReleased: lambda state, event: plan_attribute(state.holds[event.key], "is_released"),
     e.ArrivalHeld: lambda _, event: (_remove_arrival, event),
     e.ArrivalTaken: _plan_taking,
     e.SignalKept: _plan_keeping,
     e.SignalsDropped: _plan_dropping,
+    e.MessageLent: _plan_loan,
+    e.LoansQueried: _plan_question,
+    e.LoansSettled: lambda state, event: (restore_entry, state.loans, event.partition, state.loans[event.partition]),
+    e.SharingChanged: _plan_sharing,
 }

@@ -220,6 +220,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.VariablesSet: _plan_variables,
     e.VariablesCopied: _plan_copies,
     e.VariableAppended: _plan_appending,
+    e.ChangeNoted: _plan_field("noted_changes"),
     e.BranchEnded: _plan_field("branch_ended_at"),
     e.LoopStarted: _plan_field("loop"),
     e.LoopItemCompleted: _plan_result,

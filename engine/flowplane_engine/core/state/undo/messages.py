@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.state.undo.entries import plan_attribute, restore_entry
+from flowplane_engine.core.state.undo.entries import plan_attribute, plan_copies, restore_entry
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.records.requests import Subscribe
+    from flowplane_engine.core.records.requests import PartitionRequest, Subscribe
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.state.undo.entries import Plan, Undo
     from flowplane_engine.core.tables.message_buffer import Message
@@ -64,6 +65,18 @@ def _take_back_requests(state: State, sent_by_receiver: dict[int, int]) -> None:
             outbox.sent = sent
 
 
+def _plan_confirmation(state: State, event: e.RequestsDelivered) -> Undo:
+    outbox = state.outboxes[event.receiver]
+    dropped = list(islice(outbox.pending, max(event.number - outbox.delivered, 0)))
+    return _restore_requests, event.receiver, dropped, len(outbox.pending), outbox.sent
+
+
+def _restore_requests(state: State, receiver: int, dropped: list[PartitionRequest], count: int, sent: int) -> None:
+    outbox = state.outboxes[receiver]
+    outbox.pending.extendleft(reversed(dropped[: count - len(outbox.pending)]))
+    outbox.sent = sent
+
+
 def _plan_backlog(state: State, event: e.BacklogPostponed | e.BacklogEnded) -> Undo:
     return restore_entry, state.backlogs, event.key, state.backlogs.get(event.key)
 
@@ -93,5 +106,8 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.SignalPostponed: lambda state, _: (_remove_last_signal, len(state.signals)),
     e.SignalContinued: lambda state, _: (_restore_first_signal, state.signals[0], len(state.signals)),
     e.RequestSent: _plan_request,
+    e.RequestsDelivered: _plan_confirmation,
+    e.RequestDeferred: lambda state, _: plan_copies(state, "deferred_requests"),
+    e.DeferralEnded: lambda state, _: plan_copies(state, "deferred_requests"),
     e.RequestReceived: lambda state, event: (restore_entry, state.received, event.sender, state.received[event.sender]),
 }

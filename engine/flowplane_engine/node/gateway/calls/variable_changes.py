@@ -9,18 +9,21 @@ import msgspec
 
 from flowplane_engine.core.commands.modification import find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.variables.types import keeps_type
 from flowplane_engine.core.variables.values import own_json, visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.arguments import read_variables
-from flowplane_engine.node.gateway.calls.pending_changes import submit_change, wait_for_listeners
+from flowplane_engine.node.gateway.calls.pending_changes import wait_for_listeners
 from flowplane_engine.node.gateway.own_protocol import Done, PreviewedChange
-from flowplane_engine.protocol.variable_changes import STALE_CHANGE, ChangedValue, ChangePreview
+from flowplane_engine.protocol.variable_changes import STALE_CHANGE, UNCONFIRMED_CHANGE, ChangedValue, ChangePreview
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.node.gateway.own_protocol import ChangeFor
@@ -51,18 +54,43 @@ class VariableChangeCalls:
         partition = self._partition
         partition.check_leading()
         engine = partition.engine
-        is_local = request.change.is_local
+        sent_before = engine.sent_requests
         try:
-            *others, last = _Plan(engine.state, request.change, partition.read_ms()).list_writes()
-            begun = [partition.begin(engine.set_variables, *write, is_local=is_local) for write in others]
+            begun = self._begin(request.change)
         except CommandRejected:
             # The reason may be a change that is not on disk yet.
             await partition.wait_for_disk()
             raise
-        await submit_change(partition, engine.set_variables, *last, is_local=is_local)
+        await partition.wait_for_disk()
+        if engine.sent_requests != sent_before and partition.wait_for_delivery is not None:
+            await partition.wait_for_delivery()
         for pending in filter(None, begun):
             await wait_for_listeners(partition, engine, pending)
         return Done()
+
+    def _begin(self, change: VariableChange) -> list[PendingChange | None]:
+        """Put the writes and their note into one batch."""
+        partition = self._partition
+        engine = partition.engine
+        instance = find_element_instance(engine.state, change.scope_keys[0]).process_instance
+        if change.change_id in (noted := instance.noted_changes or {}):
+            if not noted[change.change_id]:
+                raise CommandRejected(RejectionCode.INVALID_STATE, UNCONFIRMED_CHANGE)
+            return []
+        if change.change_id and max(engine.state.format, partition.host.find_common_format()) < OUTAGES_FORMAT:
+            raise Unavailable("This change waits until all nodes are known to run release 1.9.0. Nothing was changed.")
+        writes = _Plan(engine.state, change, partition.read_ms()).list_writes()
+        begun: list[PendingChange | None] = []
+        try:
+            for write in writes:
+                pending = partition.begin(engine.set_variables, *write, is_local=change.is_local)
+                begun.append(pending)
+        finally:
+            if begun and change.change_id:
+                # A task listener may still deny its part.
+                is_complete = begun.count(None) == len(writes)
+                partition.execute(engine.note_change, instance.key, change.change_id, is_complete=is_complete)
+        return begun
 
 
 class _Plan:

@@ -9,7 +9,7 @@ import msgspec
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.types import Key, about
-from flowplane_engine.protocol.variable_changes import VariableChange
+from flowplane_engine.protocol.variable_changes import UNCONFIRMED_CHANGE, VariableChange
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import store_value
@@ -24,8 +24,6 @@ _AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
 _LAST_WRITE = """
 SELECT coalesce(max(changed_at), 0) FROM variables
 WHERE instance = ? AND ? IN (0, scope) AND name IN (SELECT value FROM json_each(?))"""
-# A repeat would apply an expression such as `amount * 100` to its own result.
-UNCONFIRMED_CHANGE = "The engine has not confirmed the change. Check the variable before you repeat it."
 _MAY_HAVE_CHANGED = "The variables may have been changed, so check them before you repeat the expressions. "
 
 
@@ -84,6 +82,8 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
     ] = {}
     # How far that dry run had read each partition.
     previewed_at: Annotated[dict[int, int], about(internal=True)] = {}
+    # See `VariableChange`. It is empty without expressions, and while a node runs an earlier release.
+    change_id: Annotated[str, about(internal=True)] = ""
 
     @property
     def sets_variables(self) -> bool:
@@ -117,6 +117,10 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
 
     def can_repeat(self, database: sqlite3.Connection, instance: int, created_at: int) -> bool:
         """See `Action`. A repeat must neither compute a value twice, nor replace a later one."""
+        if self.change_id:
+            query = "SELECT 1 FROM variables WHERE instance = ? AND changed_at >= ? AND name = ? AND value IS NOT ?"
+            constants = ((instance, created_at, name, store_value(value)) for name, value in self.variables.items())
+            return not any(database.execute(query, values).fetchone() for values in constants)
         if not self.is_guarded(instance):
             if self.expressions:
                 return False
@@ -132,6 +136,7 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
             variables=msgspec.json.encode(self.variables),
             expressions=self.formulas,
             expected_version=self.expected_versions.get(instance),
+            change_id=self.change_id,
         )
 
     def plan_checked_change(self, database: sqlite3.Connection, instance: int) -> list[Command]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
+import uuid
 from contextlib import closing, suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -12,10 +13,11 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.core.records.freeze import FROZEN_REASON
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.variable_changes import UNCONFIRMED_CHANGE
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.actions.repairs.actions import (
-    UNCONFIRMED_CHANGE,
     Cancel,
     Delete,
     Modify,
@@ -159,6 +161,9 @@ class RepairRunner:
         """Store a repair with the shares of other cells, and return its id."""
         database = self._database
         action = own.action
+        if isinstance(action, VariableAction):
+            can_note = action.expressions and self._follower.progress.common_format >= OUTAGES_FORMAT
+            action = msgspec.structs.replace(action, change_id=uuid.uuid4().hex if can_note else "")
         kind = action.__struct_config__.tag
         now = origin.created_at
         with transaction(database):
@@ -350,7 +355,7 @@ class RepairRunner:
                 detail = reply.detail
                 if isinstance(action, VariableAction) and action.expressions:
                     if command is not commands[0]:
-                        # This also keeps a move from planning the instance again, and so computing the values twice.
+                        # This also keeps a move from planning the instance again, unless `can_repeat` allows it.
                         detail = f"The variables were changed, so retry without the expressions. {detail}"
                     elif reply.is_outcome_unknown and detail != FROZEN_REASON:
                         detail = UNCONFIRMED_CHANGE

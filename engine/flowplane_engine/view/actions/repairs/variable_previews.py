@@ -69,7 +69,10 @@ async def guard_unshown_change(
     change.expected_version = (await _read_preview(node, instance, change, 0)).version
     await node.catch_up()
     if action.find_last_write(database, instance) > previewed_at:
-        raise Refused(STALE_CHANGE, HTTPStatus.CONFLICT, "INVALID_STATE")
+        if not action.change_id:
+            raise Refused(STALE_CHANGE, HTTPStatus.CONFLICT, "INVALID_STATE")
+        # No values have this version, so the engine refuses the change, unless that write was this very change.
+        change.expected_version = ""
     return commands.change_variables(instance, change)
 
 

@@ -1,0 +1,116 @@
+"""Keeps the moments of postponed steps in the log, so that any leader continues them at their times (ADR 54)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from flowplane_engine.core.flow.race_facts import find_race_facts
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.core.records.events import Moment, Step, StepDelayed, StepPostponed
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.tables.instances import PostponedStep
+from flowplane_engine.core.tables.topics import discard
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+
+# Held results are never paged out. All partitions together may fill this much memory with them.
+_MAX_RESULT_BYTES: Final = 16 * MEGABYTE
+
+
+class DelayedSteps:
+    """Finds the holds of steps by the keys of their trees."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self.by_tree: dict[int, dict[int, None]] = {}
+        self._result_bytes = 0
+        for hold in self._state.holds.values():
+            if hold.step is not None:
+                self._index(hold.step)
+
+    def keep_moment(self, wait: Wait) -> None:
+        """Let a postponed step or check continue at the present moment of its tree."""
+        state = self._state
+        moments = self._tokens.moments
+        root_key = wait.owner.root.key
+        moment = moments.get(root_key)
+        if moment is None or wait.key in state.holds:
+            return
+        if state.outboxes and state.format >= OUTAGES_FORMAT:
+            self._hold(StepDelayed(wait.key, root_key, moment))
+
+    def hold_end(self, instance: ElementInstance, results: bytes | None) -> int:
+        """Postpone an instance's last step until its turn, and return that step's key."""
+        key = self._state.next_key()
+        moment = self._tokens.moments.get(instance.root.key) or Moment(self._state.now)
+        self._tokens.written_bytes += len(results or b"")
+        self._tokens.emit(StepPostponed(key, instance.key, Step.FINISH, 0))
+        process_ids = instance.root.element.id, instance.element.process.id
+        self._hold(StepDelayed(key, instance.root.key, moment, results, process_ids))
+        return key
+
+    def has_room(self, results: bytes) -> bool:
+        """Return whether these results can be held too."""
+        return self._result_bytes + len(results) <= _MAX_RESULT_BYTES // self._state.partitions
+
+    def write_results(self, root_key: int) -> None:
+        """Write a tree's held results now, which would otherwise overwrite what a client is about to set."""
+        for wait in list(self.list_waiting(root_key)):
+            hold = self._state.holds[wait.key]
+            if hold.step is not None and hold.step.results is not None:
+                self._tokens.complete(wait.owner, hold.step.results)
+                self.forget(hold.step)
+                self._hold(replace(hold.step, moment=replace(hold.step.moment, time=hold.due), results=None))
+
+    def resume(self, wait: Wait) -> bytes | None:
+        """Continue at the moment of a step or check if that is late, and return its `results`."""
+        state = self._state
+        moments = self._tokens.moments
+        root = wait.owner.root
+        if (hold := state.holds.get(wait.key)) is not None and hold.step is not None:
+            moments[root.key] = replace(hold.step.moment, time=hold.due)
+            return hold.step.results
+        # The outage may have begun only after the step was postponed.
+        is_delayed = state.outboxes and moments.is_late(wait.due) and wait.due > state.pauses_changed_at
+        if is_delayed and find_race_facts(root.element.process).listens:
+            moments[root.key] = Moment(wait.due)
+        return None
+
+    def forget(self, step: StepDelayed) -> None:
+        """Note that a step's hold has ended."""
+        self._unindex(step)
+        self._tokens.on_rollback(self._index, step)
+
+    def is_catching_up(self, root_key: int, time: int) -> bool:
+        """Return whether a tree has a step from before a time that will run soon."""
+        for step in self._list_steps(root_key):
+            if step.due and not self._state.is_held(step.owner):
+                return self._state.holds[step.key].due < time
+        return False
+
+    def list_waiting(self, root_key: int) -> Iterator[PostponedStep]:
+        """Yield a tree's steps that wait for their turns."""
+        return (step for step in self._list_steps(root_key) if isinstance(step, PostponedStep) and not step.due)
+
+    def _list_steps(self, root_key: int) -> Iterator[Wait]:
+        return filter(None, map(self._state.waits.get, self.by_tree.get(root_key, ())))
+
+    def _hold(self, step: StepDelayed) -> None:
+        self._tokens.emit(step)
+        self._index(step)
+        self._tokens.on_rollback(self._unindex, step)
+
+    def _index(self, step: StepDelayed) -> None:
+        self.by_tree.setdefault(step.root_key, {})[step.key] = None
+        self._result_bytes += len(step.results or b"")
+
+    def _unindex(self, step: StepDelayed) -> None:
+        discard(self.by_tree, step.root_key, step.key)
+        self._result_bytes -= len(step.results or b"")
