@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 DECIDED_FILE: Final = "continuation-decided.json"
 PREPARED_FILE: Final = "continuation-prepared.json"
+# A cell's only node has found its folder empty, although it was told to require data.
+FOUND_EMPTY_FILE: Final = "found-empty"
 # The last time at which a node knew that it had every record.
 COMPLETE_FILE: Final = "complete-until"
 # Nobody knows how far the lost logs went, and exports name their records by position. Every survivor skips the same

@@ -25,29 +25,21 @@ class KnownState(NamedTuple):
         position: a record that was on disk.
         last_key, time: no higher key had been given out at that time.
         partitions: how many the cluster had.
-        reporter: a random number of the leader's process.
+        writer: that record's `RecordWriter`. If the leader does not know it, a negative number of its own process.
     """
 
     position: int = 0
     last_key: int = 0
     time: int = 0
     partitions: int = 0
-    reporter: int = 0
+    writer: int = 0
 
 
 class KnownStates:
     """The states outlive the node. After a power failure they may be older ones, and a damaged one is forgotten."""
 
     def __init__(self, folder: DataFolder) -> None:
-        # Every release moves this folder along with its data, so a restore begins without any known state.
-        snapshots = folder.snapshots_of(FIRST_PARTITION).path
-        size = MAX_PARTITIONS * _ENTRY_BYTES
-        try:
-            snapshots.mkdir(mode=0o700, exist_ok=True)
-            self._entries = map_file(snapshots / "known-states", size)
-        except OSError:
-            # A node on a full disk must still start, and wait for space.
-            self._entries = mmap.mmap(-1, size)
+        self._entries = map_beside_snapshots(folder, "known-states", MAX_PARTITIONS * _ENTRY_BYTES)
         self.by_partition: dict[int, KnownState] = {}
         for partition in range(FIRST_PARTITION, MAX_PARTITIONS + 1):
             entry = self._entries[_locate(partition)]
@@ -61,9 +53,20 @@ class KnownStates:
 
     def advance(self, partition: int, state: KnownState) -> None:
         """Remember a state, unless a later one is known."""
-        if state.position > self.find(partition).position:
+        if partition not in self.by_partition or state.position > self.find(partition).position:
             self.by_partition[partition] = state
             self._entries[_locate(partition)] = _pack(state)
+
+
+def map_beside_snapshots(folder: DataFolder, name: str, size: int) -> mmap.mmap:
+    """Map a file that every release moves along with its data, so that a restore begins without it."""
+    snapshots = folder.snapshots_of(FIRST_PARTITION).path
+    try:
+        snapshots.mkdir(mode=0o700, exist_ok=True)
+        return map_file(snapshots / name, size)
+    except OSError:
+        # A node on a full disk must still start, and wait for space.
+        return mmap.mmap(-1, size)
 
 
 def _locate(partition: int) -> slice:

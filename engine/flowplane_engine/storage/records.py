@@ -51,7 +51,7 @@ class RecordWriter:
 
     def __init__(self, writer: int) -> None:
         """Mark the records with a number that no other writer has."""
-        self._writer = writer
+        self.id = writer
         self._numbers = count(1)
 
     def split(self, time: int, events: list[Event]) -> list[bytes]:
@@ -60,7 +60,7 @@ class RecordWriter:
         number = next(self._numbers)
         starts = range(0, len(content), MAX_PART_BYTES)
         return [
-            _encode(_Part(self._writer, number, remaining, content[start : start + MAX_PART_BYTES]))
+            _encode(_Part(self.id, number, remaining, content[start : start + MAX_PART_BYTES]))
             for remaining, start in zip(reversed(range(len(starts))), starts, strict=True)
         ]
 
@@ -76,6 +76,11 @@ class RecordReader:
     def has_parts(self) -> bool:
         """Whether a batch has begun and is not complete."""
         return bool(self._parts)
+
+    @property
+    def last_writer(self) -> int:
+        """The `RecordWriter.id` of the last record."""
+        return self._expected[0]
 
     def read(self, record: bytes) -> StoredBatch | None:
         """Return the batch that this record completes.

@@ -50,6 +50,11 @@ class Replay:
         """Whether the state covers every record so far. Only then can a snapshot have this position."""
         return not self._reader.has_parts
 
+    @property
+    def last_writer(self) -> int:
+        """See `RecordReader`."""
+        return self._reader.last_writer
+
     def skip_to(self, position: int) -> None:
         """Continue after records that the engine has written itself."""
         self.position, self._reader = position, RecordReader()

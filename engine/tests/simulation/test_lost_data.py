@@ -111,3 +111,25 @@ def test_unknown_requests_prove_a_loss_only_to_a_leader_that_can_still_append(ap
         return sender.node.problem
 
     assert simulate(scenario) == problem
+
+
+@both_cells
+def test_an_older_copy_that_has_outgrown_its_loss_and_restarted_stops_and_leaves_no_trace(lost):
+    async def scenario(cluster):
+        cell = cluster.cells[lost]
+        older = await outdate_volume(cluster, lost)
+        current = copy_volume(cell)
+        for _ in faults.cut_off(cluster, cell):
+            await restart(cell, older)
+            for _ in range(10):
+                assert await add_jobs(cluster, lost, 1)
+            await cell.run(cell.node.take_snapshots)
+            await restart(cell)
+        await asyncio.sleep(10)
+        assert cell.node.problem == "majority_lost"
+
+        await restart(cell, current)
+
+        assert cell.node.state == "serving"
+
+    simulate(scenario)

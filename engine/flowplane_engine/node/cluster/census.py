@@ -27,6 +27,7 @@ class DataReport(msgspec.Struct, frozen=True, omit_defaults=True):
         is_founder: it is about to create new logs that continue its snapshots.
         complete_until: the last time at which it knew that it had every record, or 0.
         is_outdated: another cell knows of records that the logs lack.
+        has_diverged, is_known_elsewhere: see `Node`.
     """
 
     lacks_log: bool = False
@@ -34,6 +35,8 @@ class DataReport(msgspec.Struct, frozen=True, omit_defaults=True):
     is_founder: bool = False
     complete_until: int = 0
     is_outdated: bool = False
+    has_diverged: bool = False
+    is_known_elsewhere: bool = False
 
 
 class Census:
@@ -81,6 +84,10 @@ class Census:
         if self.absent_nodes and not self._surviving:
             # The cluster may be new, or its founder may still be preparing its data.
             return None
+        last = self._layout.replicas - 1
+        if not self._surviving and self._reports[last].is_known_elsewhere:
+            # What the other cells know is enough to begin again, so one empty node stands in for a survivor.
+            return DataLoss(self._empty, [last], [], None, last, is_outdated=True)
         complete_until = max(report.complete_until for report in self._reports.values())
         absent = sorted({*self.absent_nodes, *self._known_survivors} - self._reports.keys())
         have_all_stopped = are_most_empty or outdated.union(self._empty) == self._reports.keys()

@@ -29,7 +29,7 @@ class DataWatch:
     """What this node knows about its own data and that of the others.
 
     Attributes:
-        lacks_log, is_founder, is_outdated: as in `DataReport`.
+        lacks_log, is_founder, is_outdated, has_diverged, is_known_elsewhere: as in `DataReport`.
         waiting_peers: the reports of nodes that send no heartbeats, because they reach no log server.
     """
 
@@ -51,6 +51,8 @@ class DataWatch:
         self.lacks_log = False
         self.is_founder = bool(Conversion(folder.path).step) or Continuation(folder.path).is_prepared
         self.is_outdated = False
+        self.has_diverged = False
+        self.is_known_elsewhere = False
         self.waiting_peers: dict[int, DataReport] = {}
 
     def describe(self) -> DataReport:
@@ -58,7 +60,15 @@ class DataWatch:
         has_read_records = not self.is_founder and any(replica.log.was_read for replica in self._replicas)
         # The logs of an emptied cell have no records, but must be replaced like any outdated ones.
         has_read_records |= self.is_outdated
-        return DataReport(self.lacks_log, has_read_records, self.is_founder, self._complete_until, self.is_outdated)
+        return DataReport(
+            self.lacks_log,
+            has_read_records,
+            self.is_founder,
+            self._complete_until,
+            self.is_outdated,
+            self.has_diverged,
+            self.is_known_elsewhere,
+        )
 
     def note_complete(self, time: int) -> None:
         """Record that this node has all that was acknowledged before a time."""

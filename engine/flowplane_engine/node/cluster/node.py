@@ -385,6 +385,8 @@ class ClusterNode(Node):
     def _describe(self) -> Heartbeat:
         reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
         host, port = self.address
+        self._data.has_diverged = self.has_diverged
+        self._data.is_known_elsewhere = self.is_known_elsewhere
         return Heartbeat(
             node_id=self.layout.node_id,
             token=self._token,
@@ -477,6 +479,8 @@ class ClusterNode(Node):
         if not heartbeat.may_idle:
             self.idling.end()
         self.hear_of_owner(heartbeat.replaced_by)
+        if heartbeat.data.has_diverged and self.has_read_logs and not self._data.is_founder:
+            self.hear_of_divergence()
         self.freeze.follow(heartbeat.freeze)
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
         self._missing_since.pop(heartbeat.node_id, None)

@@ -243,6 +243,7 @@ class ClusterReplica(Replica):
             for message in messages:
                 if (record := self.log.accept(message)) is not None:
                     replay.apply(record)
+                    self._note_writer(replay.last_writer)
                     self.snapshotting.record_written(len(record))
         self._folder.raise_format(self.state.format)
         if replay.is_between_batches:
@@ -260,6 +261,7 @@ class ClusterReplica(Replica):
         except (AnotherWriter, RequestFailed):
             # If it was written after all, this node reads it like any other record.
             return False
+        self._note_writer(self._writer.id)
         replay.skip_to(self.log.last_position)
         self._announce(*self._count_requests())
         return True

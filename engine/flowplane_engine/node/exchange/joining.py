@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.node.cells.links import ask_for_reports, keep_links
 from flowplane_engine.node.cells.other_cells import LOST_LINK_TOPIC
 from flowplane_engine.node.cluster.identity import make_link_identity
+from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.exchange.job_offers import JobOffers
 from flowplane_engine.node.exchange.loss_watch import LossWatch
 from flowplane_engine.node.exchange.outages import watch_outages
@@ -16,6 +17,7 @@ from flowplane_engine.node.exchange.receiving import ShipmentReceiver
 from flowplane_engine.node.exchange.reporting import CellReporter
 from flowplane_engine.node.exchange.sending import OutboxSender
 from flowplane_engine.node.exchange.shipments import FLUSH_TOPIC, SHIPMENT_TOPIC, decode_flush, decode_shipment, encode
+from flowplane_engine.node.partitions.defects import DEFERRED_FACT, list_own_deferred
 from flowplane_engine.support.tasks import cancel_all
 
 if TYPE_CHECKING:
@@ -39,11 +41,10 @@ class CellExchange:
         JobOffers(node)
         watch_outages(node)
         assert node.relay is not None
-        self._senders = {
-            replica.id: OutboxSender(node, replica, self._losses.report_loss) for replica in node.replicas.values()
-        }
+        self._senders = {replica.id: OutboxSender(node, replica, self._losses) for replica in node.replicas.values()}
         node.relay.senders = self._senders
         node.relay.receivers = self._receivers
+        node.cells.share(DEFERRED_FACT, lambda: encode(sorted(list_own_deferred(node))))
         node.cells.serve(SHIPMENT_TOPIC, self._receive)
         node.cells.serve(FLUSH_TOPIC, self._flush)
         node.cells.serve(LOST_LINK_TOPIC, self._wake)
@@ -74,7 +75,15 @@ class CellExchange:
         # A node of release 1.8.0 remembers no states, so only its shipments can reveal a loss.
         if receiver.reveals_loss(shipment):
             await self._losses.report_loss(shipment.receiver)
-        return encode(await receiver.receive(shipment))
+        if not self._losses.is_trusted:
+            raise NotLeader
+        deferred = self._node.replicas[shipment.receiver].state.deferred_requests
+        had_deferred = bool(deferred)
+        receipt = await receiver.receive(shipment)
+        if had_deferred or deferred:
+            # The sender must know what has failed before it answers its client.
+            self._node.cells.announce()
+        return encode(receipt)
 
     async def _flush(self, content: bytes) -> bytes:
         sender, receiver = decode_flush(content)

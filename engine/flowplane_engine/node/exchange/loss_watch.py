@@ -48,7 +48,9 @@ class LossWatch:
     def __init__(self, node: Node, known: KnownStates) -> None:
         self._node = node
         self._known = known
-        self._reporter = secrets.randbits(63)
+        self._unknown_writer = -1 - secrets.randbits(62)
+        # A new link has cast doubt on the logs. Until that is cleared, nothing in them may reach the other cells.
+        self._is_suspect = False
         # Where each log ended when this node last did not lead it.
         self._followed_until = dict.fromkeys(node.replicas, 0)
         self._told: dict[int, int] = {}
@@ -56,6 +58,7 @@ class LossWatch:
         self._pause: asyncio.TimerHandle | None = None
         self._has_doubts = asyncio.Event()
         node.set_data_check(DataCheck.PENDING)
+        node.hear_of_divergence = lambda: self._note_divergence(node.first_replica.id)
         node.cells.serve(_STATES_TOPIC, self._remember)
         node.cells.share(_KNOWN_FACT, lambda: _encode(known.by_partition))
         node.cells.listeners.append(self._follow_reports)
@@ -66,7 +69,7 @@ class LossWatch:
         """Check the logs before this node serves, and whenever a report casts doubt on them."""
         # A replay keeps the node so busy that a peer would seem not to answer.
         await self._wait_for_logs()
-        self._hear(await ask_peers())
+        self._hear([*await ask_peers(), *self._node.cells.reports.values()])
         while True:
             await self._wait_for_logs()
             self._has_doubts.clear()
@@ -76,6 +79,11 @@ class LossWatch:
                     await self._has_doubts.wait()
                     continue
             await asyncio.sleep(_RECHECK_SECONDS)
+
+    @property
+    def is_trusted(self) -> bool:
+        """Whether this cell may exchange requests and states. An older copy must leave no trace in the other cells."""
+        return not self._is_suspect and self._node.data_check is DataCheck.PASSED
 
     async def report_loss(self, partition: int) -> None:
         """Stop, because another cell knows requests that a leader's state lacks.
@@ -87,13 +95,16 @@ class LossWatch:
         self._note_divergence(partition)
 
     def _note_divergence(self, partition: int) -> None:
-        """Stop until a person decides, because a log has gone on without records that it once had."""
+        """Stop for good on these folders, because a log has gone on without records that it once had.
+
+        The other cells are not told, so the cell serves again as soon as its current folders are back.
+        """
+        if self._node.has_diverged:
+            return
+        self._node.has_diverged = True
         known = self._known.find(partition)
-        position = self._node.replicas[partition].log.last_position + _UNREACHABLE_POSITIONS
+        position = max(self._node.replicas[partition].log.last_position, known.position) + _UNREACHABLE_POSITIONS
         self._known.advance(partition, known._replace(position=position))
-        if self._node.layout.is_cluster:
-            # The other nodes of this cell learn of it from the reports of the other cells.
-            self._node.cells.tell_all(_STATES_TOPIC, _encode({partition: self._known.find(partition)}))
         self._stop([partition])
         self._has_doubts.set()
 
@@ -106,10 +117,23 @@ class LossWatch:
     def _hear(self, reports: Iterable[NodeReport]) -> None:
         for fact in filter(None, (report.facts.get(_KNOWN_FACT) for report in reports)):
             for partition, state in _decode(fact).items():
-                if partition in self._node.replicas and state.reporter != self._reporter:
-                    self._known.advance(partition, state)
+                if partition in self._node.replicas and state.writer != self._unknown_writer:
+                    self._compare(partition, state)
         if self._list_doubts():
             self._has_doubts.set()
+
+    def _compare(self, partition: int, state: KnownState) -> None:
+        self._node.is_known_elsewhere = True
+        writer = self._find_writer(partition, state.position)
+        if writer != state.writer:
+            self._known.advance(partition, state)
+            if writer > 0 and state.writer > 0:
+                self._note_divergence(partition)
+
+    def _find_writer(self, partition: int, position: int) -> int:
+        writers = self._node.replicas[partition].writers
+        assert writers is not None
+        return writers.find(position) or self._unknown_writer
 
     def _list_doubts(self) -> dict[int, int]:
         """Return the reported records that this node has neither read nor written, by partition."""
@@ -128,10 +152,15 @@ class LossWatch:
             await node.confirm_ends()
             ends = await node.find_each_end()
             if short := [partition for partition, position in doubts.items() if ends[partition] < position]:
+                # After a restart, the other nodes of this cell must still hear of a divergence.
+                node.has_diverged |= any(doubts[it] - ends[it] > _UNREACHABLE_POSITIONS // 2 for it in short)
                 self._stop(short)
                 return
+        if all(position <= doubts.get(it, 0) for it, position in self._list_doubts().items()):
+            self._is_suspect = False
         if not self._has_doubts.is_set():
             node.set_data_check(DataCheck.PASSED)
+            self._tell_soon()
 
     async def _has_diverged(self, replica: Replica, position: int) -> bool:
         """Return whether this node has written other records in the place of those up to a position."""
@@ -158,6 +187,7 @@ class LossWatch:
         reports = self._node.cells.reports
         self._hear(reports.values())
         if reports.keys() - self._told_nodes:
+            self._is_suspect |= self._has_doubts.is_set()
             self._told.clear()
             self._tell_soon()
         self._told_nodes = set(reports)
@@ -174,6 +204,8 @@ class LossWatch:
 
     def _tell(self) -> None:
         self._pause = None
+        if not self.is_trusted:
+            return
         doubts = self._list_doubts()
         states = {}
         for partition, replica in self._node.replicas.items():
@@ -184,7 +216,11 @@ class LossWatch:
                 self._told[partition] = position
                 state = replica.state
                 states[partition] = KnownState(
-                    position, state.last_key, state.now, replica.known_partitions, self._reporter
+                    position,
+                    state.last_key,
+                    state.now,
+                    replica.known_partitions,
+                    self._find_writer(partition, position),
                 )
         if states:
             self._node.cells.tell_all(_STATES_TOPIC, _encode(states))

@@ -19,8 +19,7 @@ from flowplane_engine.node.partitions.relay import DELIVERY_SECONDS
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
+    from flowplane_engine.node.exchange.loss_watch import LossWatch
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.partitions.replica import Replica
 
@@ -48,9 +47,8 @@ class _Shipping:
 class OutboxSender:
     """Keeps one shipment to each receiver in flight, so the requests of a busy partition share a shipment."""
 
-    def __init__(self, node: Node, replica: Replica, report_loss: Callable[[int], Awaitable[None]]) -> None:
-        """`report_loss` gets this partition if a receiver knows requests that its log lacks."""
-        self._report_loss = report_loss
+    def __init__(self, node: Node, replica: Replica, losses: LossWatch) -> None:
+        self._losses = losses
         self._cells = node.cells
         self._layout = node.layout
         self._replica = replica
@@ -157,6 +155,8 @@ class OutboxSender:
         """Ship the next requests, and return whether they were the last ones."""
         partition = self._replica.partition
         partition.check_leading()
+        if not self._losses.is_trusted:
+            raise NotLeader
         shipment = self._pack(receiver)
         receipt = await self._send(shipment)
         if receipt.received < shipment.after:
@@ -195,7 +195,7 @@ class OutboxSender:
         receiver = shipment.receiver
         outbox = engine.state.outboxes[receiver]
         if receipt.received > outbox.sent and Renumber() not in outbox.pending:
-            await self._report_loss(shipment.sender)
+            await self._losses.report_loss(shipment.sender)
             raise NotLeader
         # Higher numbers in the receipt may be those of requests that a salvage has discarded.
         partition.execute(engine.confirm_delivery, receiver, shipment.after + len(shipment.requests))

@@ -70,6 +70,9 @@ class Node(ABC):
         serve_access: takes another node's revocations and journal entries.
         view_report: what this node tells the others of its view; None if it runs without views.
         replaced_by: the number of the placement that has replaced this copy of the cluster, or 0.
+        has_diverged: this cell's logs have gone on without records that they once had.
+        hear_of_divergence: is called when another node of this cell reports that.
+        is_known_elsewhere: another cell has told which keys this one has given out.
         hear_of_owner: is called with the `replaced_by` that each other node reports.
     """
 
@@ -99,6 +102,9 @@ class Node(ABC):
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.freeze = FreezeSwitch(replicas.values(), folder, self.tracing)
         self.data_check = DataCheck.PASSED
+        self.has_diverged = False
+        self.hear_of_divergence: Callable[[], None] = lambda: None
+        self.is_known_elsewhere = False
         self.replaced_by = 0
         self.hear_of_owner: Callable[[int], None] = lambda _: None
         self.address = ("", 0)

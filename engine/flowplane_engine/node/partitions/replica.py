@@ -17,6 +17,7 @@ from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryI
 from flowplane_engine.node.partitions.partition import Partition
 from flowplane_engine.node.partitions.snapshotting import Snapshotting
 from flowplane_engine.storage.log.errors import LogDamaged
+from flowplane_engine.storage.log_writers import LogWriters
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import RecordWriter
 from flowplane_engine.storage.replay import Replay
@@ -42,6 +43,7 @@ class Replica:
         sent, received: for each other partition, the number of the last request to it and from it that is on disk.
         known_partitions: how many partitions the cluster has, according to this partition's records on disk.
         freeze: whether the partition is frozen for a move, according to the same records.
+        writers: None in a cluster of one cell.
         listeners: called after each change that is on disk.
     """
 
@@ -60,6 +62,7 @@ class Replica:
         self.known_partitions = folder.layout.message_partitions
         self.freeze = NO_FREEZE
         self.listeners: list[Callable[[Replica], None]] = []
+        self.writers = LogWriters(folder, self.id) if folder.layout.cells > 1 else None
         self._folder = folder
         self._layout = folder.layout
         self._last_record = folder.last_records[self.id]
@@ -121,6 +124,7 @@ class Replica:
         try:
             for record in records:
                 await self.log.append(record)
+                self._note_writer(self._writer.id)
                 self.snapshotting.record_written(len(record))
         except LogDamaged:
             # Memory is the only place that still has everything. It is ahead of the log, and so is this position.
@@ -128,6 +132,10 @@ class Replica:
                 self.snapshots.save(position + 1, self.partition.engine.list_tables)
             raise
         self._announce(*counts)
+
+    def _note_writer(self, writer: int) -> None:
+        if self.writers is not None:
+            self.writers.note(self.log.last_position, writer)
 
     def _take_snapshot_if_due(self, position: int) -> None:
         if self.paging.copied_bytes:

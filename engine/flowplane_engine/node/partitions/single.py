@@ -13,6 +13,7 @@ from flowplane_engine.node.partitions.data_loss import MAJORITY_LOST, DataLoss, 
 from flowplane_engine.node.partitions.failed_commands import MemoryInvalid
 from flowplane_engine.node.partitions.node import DataCheck, Node
 from flowplane_engine.node.partitions.replica import Replica, loading
+from flowplane_engine.storage.continuation import FOUND_EMPTY_FILE
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.errors import AnotherWriter, LogDamaged, LogUnavailable
 from flowplane_engine.storage.log.private import PrivateLogs
@@ -43,6 +44,7 @@ class SingleNode(Node):
         super().__init__(folder, replicas, clock, capacity)
         self._problem: Problem | None = None
         self._has_read_logs = False
+        self._lacks_data = (folder.path / FOUND_EMPTY_FILE).exists() and not any(folder.last_positions.values())
         self._decision = LossDecision(folder, self._find_loss)
         self.growth.aim_for(max(replicas))
 
@@ -63,6 +65,10 @@ class SingleNode(Node):
             return []
         return [declare_route("POST", "/continue", self._decision.decide_to_continue, since="1.8.0")]
 
+    def set_data_check(self, result: DataCheck) -> None:
+        """See `Node`. A node that requires data needs no other cell to tell that its empty folder is a loss."""
+        super().set_data_check(DataCheck.FAILED if self._lacks_data else result)
+
     def describe_loss(self) -> dict[str, object] | None:
         """See `Node`."""
         loss = self._find_loss()
@@ -74,6 +80,8 @@ class SingleNode(Node):
         if self.data_check is not DataCheck.FAILED:
             return None
         node_id = self.layout.cluster_node_id
+        if self._lacks_data and not self.is_known_elsewhere:
+            return DataLoss([node_id], [], [], None, None)
         return DataLoss([], [node_id], [], None, node_id, is_outdated=True)
 
     @property

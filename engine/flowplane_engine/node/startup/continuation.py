@@ -17,6 +17,7 @@ from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
 from flowplane_engine.storage.known_states import KnownStates
 from flowplane_engine.storage.log.errors import LogUnavailable
+from flowplane_engine.storage.log_writers import LogWriters
 from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
@@ -49,6 +50,8 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
         known_states = KnownStates(folder)
         for partition in folder.layout.partition_ids:
             _save_what_is_left(folder, partition, settings, decision, known_states)
+            if folder.layout.cells > 1:
+                LogWriters(folder, partition).erase()
     except (RecordNotApplied, UnknownRecord, PagesFailed) as error:
         if find_lack(error):
             raise

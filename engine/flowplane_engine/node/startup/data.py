@@ -10,7 +10,7 @@ from flowplane_engine import __version__
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import Mark
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, Generation
-from flowplane_engine.storage.continuation import Continuation
+from flowplane_engine.storage.continuation import FOUND_EMPTY_FILE, Continuation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.layout import Layout
@@ -73,8 +73,9 @@ def _prepare_or_rebuild(folder: DataFolder, versions: DataVersions, settings: Se
 def _prepare(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
     # In a cluster the other nodes have the data, and this node copies it.
     if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
-        message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
-        raise CannotRun(Problem.DATA_DAMAGED, message)
+        _begin_lost_cell(folder, versions, settings)
+    elif not settings.requires_data and (folder.path / FOUND_EMPTY_FILE).exists():
+        (folder.path / FOUND_EMPTY_FILE).unlink()
     if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
         _forget_unreadable_origin(folder, versions)
     if versions.is_empty:
@@ -102,6 +103,16 @@ def _prepare(folder: DataFolder, versions: DataVersions, settings: Settings) -> 
         from flowplane_engine.node.startup.continuation import create_single_logs  # noqa: PLC0415
 
         create_single_logs(folder, settings)
+
+
+def _begin_lost_cell(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    """Start without serving, so that a person can let the cell continue instead of restoring all cells."""
+    if settings.layout.cells == 1:
+        message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
+        raise CannotRun(Problem.DATA_DAMAGED, message)
+    write_durably(folder.path / FOUND_EMPTY_FILE, b"")
+    if settings.origin is not None:
+        _join_timeline(versions, settings.origin)
 
 
 def _join_timeline(versions: DataVersions, origin: Origin) -> None:

@@ -9,7 +9,7 @@ from flowplane_engine.storage.known_states import KnownStates
 from tests.core.partitions import key_at
 from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
 from tests.node.cells.cells import Cells
-from tests.node.cluster.lost_disks import decide_to_continue, wait_for_refusal
+from tests.node.cluster.lost_disks import ask_to_continue, decide_to_continue, wait_for_refusal
 from tests.node.process import has_unhandled_failure
 from tests.view.client import ViewClient
 
@@ -27,15 +27,16 @@ def copy_folders(cluster, cell):
     cluster.start_cell(cell)
 
 
-def lose_folders(cluster, cell):
-    """Start a cell on its copies if it has any, and otherwise on empty folders."""
+def lose_folders(cluster, cell, *, is_alone=False):
+    """Start a cell on its copies if it has any, and otherwise on empty folders. `is_alone` kills the other cell."""
     position = cluster.nodes[cluster.nodes_of(cell)[0]].status()["position"]
     witness = DataFolder(cluster.nodes[cluster.nodes_of(3 - cell)[0]].folder)
     cluster.wait_until(lambda: KnownStates(witness).find(cell).position >= position)
-    for node_id in cluster.nodes_of(cell):
+    for node_id in cluster.nodes if is_alone else cluster.nodes_of(cell):
         cluster.kill_machine(node_id)
     for node_id in cluster.nodes_of(cell):
-        shutil.rmtree(cluster.nodes[node_id].folder)
+        shutil.rmtree(cluster.folder / f"lost-{node_id}", ignore_errors=True)
+        cluster.nodes[node_id].folder.rename(cluster.folder / f"lost-{node_id}")
         if (copy := cluster.folder / f"copy-{node_id}").exists():
             shutil.copytree(copy, cluster.nodes[node_id].folder)
         cluster.launch(node_id)
@@ -116,3 +117,54 @@ def test_a_first_cell_from_before_a_growth_continues_with_the_added_cell(tmp_pat
 
         cluster.deploy(process(start(), end(), process_id="later"))
         cluster.wait_until(lambda: partition_of_key(cluster.create(process_id="later")) == 2)
+
+
+@pytest.mark.parametrize(("lost", "replicas"), [(1, 1), (2, 3)])
+def test_an_empty_cell_that_requires_data_can_continue_once_another_cell_answers(tmp_path, lost, replicas):
+    with Cells(tmp_path, replicas=replicas) as cluster:
+        cluster.deploy(RECEIVE)
+        (lost_key,) = start_order(cluster, lost, 0)
+        orders = start_order(cluster, 3 - lost, 0)
+        cluster.options = "--require-data", "yes"
+        last = cluster.nodes_of(lost)[-1]
+        lose_folders(cluster, lost, is_alone=True)
+        wait_for_refusal(cluster.cell(lost), next_node=None)
+        assert ask_to_continue(cluster.nodes[last])[1]["error"] == "nothing_survives"
+        for node_id in cluster.nodes_of(3 - lost):
+            cluster.launch(node_id)
+
+        decide_to_continue(cluster, last)
+        cluster.launch(last)
+
+        cluster.wait_until_healthy()
+        cluster.deploy(RECEIVE)
+        new = start_order(cluster, lost, 1)
+        assert lost_key < min(new) < lost_key + MAX_SKIPPED_KEYS
+        for order in (orders | new).values():
+            cluster.publish("paid", order, message_id=order)
+        assert cluster.wait_for_jobs("pay", orders | new).keys() == (orders | new).keys()
+
+
+@pytest.mark.parametrize("continues", [False, True], ids=["the folders come back", "a person decides"])
+def test_three_nodes_that_have_served_from_older_copies_stop_when_another_cell_answers(tmp_path, continues):
+    with Cells(tmp_path, replicas=3) as cluster:
+        cluster.deploy()
+        copy_folders(cluster, 2)
+        keys = [cluster.create_on(2)]
+        lose_folders(cluster, 2, is_alone=True)
+        cluster.wait_until_healthy()
+        keys += [cluster.create_on(2) for _ in range(20)]
+        for node_id in cluster.nodes_of(1):
+            cluster.launch(node_id)
+        wait_for_refusal(cluster.cell(2), next_node=5)
+
+        if continues:
+            continue_cell(cluster, 2)
+            assert cluster.create_on(2) > max(keys)
+        else:
+            for node_id in cluster.nodes_of(2):
+                cluster.kill_machine(node_id)
+                cluster.nodes[node_id].folder.rename(cluster.folder / f"outdated-{node_id}")
+                (cluster.folder / f"lost-{node_id}").rename(cluster.nodes[node_id].folder)
+            cluster.start_cell(2)
+            assert list(cluster.wait_for_jobs("pay", keys[:1])) == keys[:1]

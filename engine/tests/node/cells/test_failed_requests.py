@@ -1,0 +1,42 @@
+"""A deployment that fails in another cell shows as a problem, and takes effect once the defect is gone."""
+
+import grpc
+import pytest
+from flowplane_engine.storage.layout import FORMAT
+from tests.languages.bpmn.build import catch, process, signal, start
+from tests.node.cells.cells import Cells
+from tests.view.client import ViewClient
+
+pytestmark = pytest.mark.faults
+
+DEFECT = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.core.commands.deployments import Deployments
+receive = Deployments.receive
+def fail(deployments, request):
+    assert request.process_id == "healthy"
+    receive(deployments, request)
+Deployments.receive = fail
+main()
+"""
+PROBLEM = "fails unexpectedly at version 1 of the process"
+
+
+def test_a_failed_deployment_is_a_problem_until_it_succeeds(tmp_path):
+    with Cells(tmp_path, "--view", "yes", program=("-c", DEFECT)) as cluster:
+        # This raises the data format, as soon as all nodes have been seen.
+        cluster.deploy(process(start(), catch("wait", signal("go")), process_id="healthy"))
+        cluster.wait_until(lambda: cluster.nodes[1].status()["format"] == FORMAT)
+        for _ in range(2):
+            with pytest.raises(grpc.RpcError, match="failed to apply"):
+                cluster.deploy()
+        cluster.deploy(process(start(), process_id="healthy"))
+        with ViewClient(cluster.nodes[0].port, retries=True) as client:
+            cluster.wait_until(lambda: PROBLEM in client.request("GET", "stalls").text)
+
+            cluster.kill_cell(2)
+            cluster.start(1)
+
+            cluster.wait_until_healthy()
+            assert cluster.create_on(2)
+            cluster.wait_until(lambda: PROBLEM not in client.request("GET", "stalls").text)
