@@ -45,7 +45,6 @@ from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult, Pending
 from flowplane_engine.core.flow.savepoints import Savepoint, contain_run, take_savepoint
 from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
 from flowplane_engine.core.limits.cell_facts import CellFacts
-from flowplane_engine.core.limits.deadlines import Deadlines
 from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.migration.migrator import Migrator
 from flowplane_engine.core.records import requests
@@ -176,9 +175,12 @@ class Engine:
         """From now on, work that fails unexpectedly is rolled back. `report` gets the error and the kind of work."""
         self._tokens.report_failure = report
 
-    def follow_deadlines(self, deadlines: Deadlines) -> None:
-        """From now on, postpone the rest of long work when the node has no time left for it."""
-        self._tokens.deadlines = deadlines
+    def limit_slices(self, is_over: Callable[[], bool]) -> None:
+        """From now on, a call that works through many items also ends when the node has no time left for it.
+
+        It ends only between two items. If the clock could postpone a step, it would decide an instance's path.
+        """
+        self._tokens.is_slice_over = is_over
 
     def take_savepoint(self) -> Savepoint:
         """Return the point between two commands to which `roll_back` returns."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from typing import Any
 
 # Documents are decoded in places where Python's stack is already deep.
@@ -13,12 +14,8 @@ def is_too_deep(values: dict[str, Any]) -> bool:
     """Return whether the engine refuses these variables."""
     level: list[Any] = [values]
     for _ in range(MAX_VARIABLE_DEPTH):
-        level = [
-            child
-            for parent in level
-            for child in (parent.values() if isinstance(parent, dict) else parent)
-            if isinstance(child, (dict, list))
-        ]
+        # For decoded JSON, these are the items of all lists and objects. A loop would take ten times as long.
+        level = gc.get_referents(*level)
         if not level:
             return False
-    return True
+    return any(isinstance(child, dict | list) for child in level)

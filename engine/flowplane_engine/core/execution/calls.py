@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.bindings import choose_process
 from flowplane_engine.core.flow.command_limits import (
     MAX_CALL_DEPTH,
 )
 from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.records.events import (
     IncidentReason,
 )
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.output_collections import name_collection
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.variables.types import visible_types, with_types
+from flowplane_engine.languages.bpmn.reading.activities import may_process_read
 from flowplane_engine.languages.feel import Context
 
 if TYPE_CHECKING:
@@ -24,6 +28,11 @@ if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Element, Process
+
+# The copies of an output collection for all items together may always take this much.
+_SMALL_COPIES_BYTES: Final = 4 * MEGABYTE
+# A job can carry 4 MB, and the called process adds variables of its own.
+_MAX_INHERITED_BYTES: Final = 3 * MEGABYTE
 
 
 class Calls:
@@ -62,20 +71,41 @@ class Calls:
         call = element.call
         assert call is not None
         process = self.choose(instance, context)
+        is_copied = partial(self._inherits_collection, instance, process)
         if call.passes_all_variables:
-            bodies = [scope for scope in scopes_of(instance) if scope.element.loop and name_collection(scope)]
+            bodies = [
+                scope
+                for scope in scopes_of(instance)
+                if scope.element.loop and name_collection(scope) and is_copied(scope)
+            ]
             collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
             self._tokens.budgets.require_growth(instance, values.visible_size(instance) + collected_bytes)
 
         def start() -> None:
             if call.passes_all_variables:
-                variables = with_types(values.visible_json(instance), visible_types(instance))
+                variables = with_types(values.visible_json(instance, is_copied), visible_types(instance))
             else:
                 variables = instance.variables
             traceparent = instance.process_instance.traceparent
             self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
 
         return start
+
+    def _inherits_collection(self, instance: ElementInstance, called: Process, body: ElementInstance) -> bool:
+        """Return whether a called process gets the output collection of a multi-instance activity around its call.
+
+        It does, unless it never names the collection and the copy would stop an instance that works without it.
+        """
+        assert body.loop is not None
+        assert body.element.loop is not None
+        items = len(body.loop.items)
+        if body.loop.size_of_list * items <= _SMALL_COPIES_BYTES or may_process_read(called, name_collection(body)):
+            return True
+        size = values.visible_size(instance) + body.loop.size_of_list
+        at_once = 1 if body.element.loop.is_sequential else items
+        fits = size <= _MAX_INHERITED_BYTES and size * at_once <= self._tokens.budgets.instance_bytes // 2
+        # In an earlier format, the log would have the whole collection for each item.
+        return fits and self._tokens.can_use_format(OUTAGES_FORMAT)
 
     def _count_calls(self, instance: ElementInstance) -> int:
         """Return how many calls lead to a call activity. The last count is cached, so deep recursion stays cheap."""

@@ -18,7 +18,6 @@ from flowplane_engine.core.flow.command_limits import (
     MAX_EFFORT,
     MAX_STEPS,
     MAX_WRITTEN_BYTES,
-    MIN_EFFORT,
     require_room,
 )
 from flowplane_engine.core.flow.joins import finish_complete_join
@@ -117,8 +116,7 @@ class Execution:
         unchecked = tokens.changes.unchecked
         done = 0
         last_byte = self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
-        first_effort = self._effort
-        last_effort = first_effort + MAX_EFFORT
+        last_effort = self._effort + MAX_EFFORT
         budgets = tokens.budgets
         stopped = tokens.budgets.just_stopped
         watched_bytes = budgets.begin_run(is_due=is_due)
@@ -148,8 +146,6 @@ class Execution:
                 self._do(instance, step)
                 if tokens.contexts:
                     self._effort = tokens.count_effort()
-                    if self._effort > first_effort + MIN_EFFORT and self._is_out_of_time(is_due=is_due):
-                        last_effort = first_effort
             if tokens.ended_waits:
                 self._arrivals.follow_ended_waits()
                 continue
@@ -165,19 +161,11 @@ class Execution:
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 if tokens.chains.current is not None:
                     # Costly steps count as much as the cheap ones that would have taken their place.
-                    if tokens.written_bytes > last_byte:
-                        done = MAX_STEPS
-                    elif self._effort > last_effort:
-                        done = max(done, int(MAX_STEPS * (self._effort - first_effort) / MAX_EFFORT))
-                    tokens.chains.end_run(min(done, MAX_STEPS))
+                    is_costly = tokens.written_bytes > last_byte or self._effort > last_effort
+                    tokens.chains.end_run(MAX_STEPS if is_costly else min(done, MAX_STEPS))
                 return
             portion = portion or Portion()
             self._messages.correlate_buffered_messages(portion)
-
-    def _is_out_of_time(self, *, is_due: bool) -> bool:
-        if is_due:
-            return self._tokens.deadlines.is_slice_over()
-        return self._tokens.deadlines.is_command_overdue()
 
     def _check_conditions(self, steps_left: int, last_effort: float) -> int:
         """Check the conditions whose variables have changed, and return how many there were."""

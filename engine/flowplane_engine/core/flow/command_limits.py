@@ -26,7 +26,7 @@ MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
 # The rest of a command is also postponed after this much expression work, as a share of one step's budget.
 MAX_EFFORT = 0.5
-# Work that has done less than this ignores the node's deadlines, so a slow machine runs ordinary commands in one piece.
+# A slice that has done less than this ignores the node's clock, so that it gets further on the slowest machine.
 MIN_EFFORT = 0.02
 MIN_DUE_EVENTS = 500
 # The conditions of all start events together may take this much. They cannot be postponed, so the command is rejected.
@@ -83,7 +83,7 @@ def has_room(instance: ElementInstance, variables: bytes) -> bool:
     if size + len(variables) <= MAX_VISIBLE_BYTES:
         return True
     # An output collection has a limit of its own.
-    return len(merge(visible_json(instance, includes_collections=False), variables)) <= max(size, MAX_VISIBLE_BYTES)
+    return len(merge(visible_json(instance, lambda _: False), variables)) <= max(size, MAX_VISIBLE_BYTES)
 
 
 def require_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> None:
@@ -138,7 +138,7 @@ def start_slice(tokens: Tokens) -> Callable[[], bool]:
     last_effort = tokens.count_effort() + MAX_EFFORT
     sure_event = len(tokens.events) + MIN_DUE_EVENTS
     sure_effort = tokens.count_effort() + MIN_EFFORT
-    is_over = tokens.deadlines.is_slice_over
+    is_over = tokens.is_slice_over
     pages = tokens.state.pages
     last_loaded = pages.loaded_bytes + MAX_LOADED_BYTES
     last_page = pages.loaded_pages + MAX_LOADED_PAGES

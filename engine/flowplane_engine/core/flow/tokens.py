@@ -17,7 +17,6 @@ from flowplane_engine.core.flow.variable_changes import VariableChanges
 from flowplane_engine.core.limits.budgets import Budgets
 from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.chains import Chains
-from flowplane_engine.core.limits.deadlines import Deadlines
 from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.records.causes import FROM_CLIENT, FROM_INPUT
 from flowplane_engine.core.records.events import (
@@ -70,6 +69,7 @@ if TYPE_CHECKING:
 MAX_MESSAGE_LENGTH = 10_000
 # This bounds the cost of a step. Further instances of a gateway are checked when earlier ones have ended.
 _MAX_SEARCHED_JOINS = 16
+_LARGE_WRITE_BYTES = 64 * 1024
 # In Python 3.11, reading an enum's member costs as much as a call.
 _PASS = Behavior.PASS
 _BEGIN = Step.BEGIN
@@ -101,7 +101,7 @@ class Tokens:
         self.state = state
         self.host: Host = StaticHost()
         self.cells = CellFacts()
-        self.deadlines = Deadlines()
+        self.is_slice_over: Callable[[], bool] = lambda: False
         self.tracer: Tracer | None = None
         self.report_failure: Callable[[Exception, str], None] | None = None
         self.undo_log = UndoLog(state)
@@ -191,12 +191,14 @@ class Tokens:
                 types = None
             elif types:
                 require_format(self, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
-        if len(variables) > MIN_COPIED_BYTES and self.can_use_format(OUTAGES_FORMAT):
+        # Setting a large value again is how a person gives it back to a history that has cut it for space.
+        is_repair = source == FROM_CLIENT and len(variables) > _LARGE_WRITE_BYTES
+        if len(variables) > MIN_COPIED_BYTES and not is_repair and self.can_use_format(OUTAGES_FORMAT):
             # Camunda 7's clients get the text of a typed value as it was written.
             ignores_spelling = not (types or scope.types)
             if copies := find_copies(self.state.open_scopes, scope, variables, ignores_spelling=ignores_spelling):
                 require_format(self, OUTAGES_FORMAT, OUTAGES_FORMAT)
-                self.emit(VariablesCopied(scope_key, copies, source, types or None))
+                self.emit(VariablesCopied(scope_key, copies, len(variables), source, types or None))
                 return
         self.emit(VariablesSet(scope_key, variables, source, types or None))
 

@@ -431,10 +431,14 @@ CopiedValue: TypeAlias = bytes | int | tuple[int, str]
 
 
 class VariablesCopied(Event, tag=105):
-    """Like `VariablesSet`, but some values are those that other variables have just before this event."""
+    """Like `VariablesSet`, but some values are those that other variables have just before this event.
+
+    `size` is that of the whole write, by which a reader can bound its work.
+    """
 
     key: int
     values: dict[str, CopiedValue]
+    size: int
     source: int = 0
     types: dict[str, str] | None = None
 

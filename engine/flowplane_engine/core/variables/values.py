@@ -19,7 +19,7 @@ from flowplane_engine.languages.feel.lazy_variables import LazyVariables
 from flowplane_engine.languages.variable_json import LARGE_JSON_BYTES, NO_VARIABLES, OpenVariables, join, merge, split
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Callable, Collection, Mapping
 
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.tables.loop_progress import LoopProgress
@@ -48,10 +48,12 @@ def own_json(scope: ElementInstance) -> bytes:
     return scope.variables
 
 
-def visible_json(instance: ElementInstance, *, includes_collections: bool = True) -> bytes:
+def visible_json(
+    instance: ElementInstance, includes_collection: Callable[[ElementInstance], bool] = lambda _: True
+) -> bytes:
     """Return the variables visible to an instance as JSON, without decoding the values.
 
-    `includes_collections` concerns the output collections of multi-instance activities.
+    `includes_collection` chooses among the output collections of multi-instance activities.
     """
     scopes = [scope for scope in scopes_of(instance) if scope.stored_variables != NO_VARIABLES or scope.element.loop]
     if not scopes:
@@ -67,7 +69,7 @@ def visible_json(instance: ElementInstance, *, includes_collections: bool = True
             fields.update(stored.fields)
         if scope.element.loop and (name := name_collection(scope)):
             fields.pop(name, None)
-            if includes_collections:
+            if includes_collection(scope):
                 fields[name] = list_results(scope)
     return join(fields)
 

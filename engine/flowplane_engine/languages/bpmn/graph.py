@@ -309,6 +309,7 @@ class Process:
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
         start_form_id: the form that its start event without a trigger links.
+        may_read: the answers of `may_process_read` so far, by the names of variables.
         warnings: what it asks for that will not be done; only while it is being deployed.
         bound: the versions in its deployment that its bindings may ask for (`core.flow.bindings`); given at deployment.
         recent_feature: what releases before 1.7.0 cannot read in its texts, as a plural, or ""; as `warnings`.
@@ -330,6 +331,7 @@ class Process:
     name: str = ""
     version_tag: str = ""
     start_form_id: str = ""
+    may_read: dict[str, bool] = field(default_factory=dict)
     warnings: list[ModelWarning] = field(default_factory=list)
     start_form_binding: Binding | None = None
     bound: dict[str, int] = field(default_factory=dict)

@@ -147,6 +147,12 @@ class Peers:
         self._heard_at[heartbeat.node_id] = monotonic()
         return previous
 
+    def keep(self, token: str) -> None:
+        """Go on waiting for a node that is too busy to send a heartbeat (`node.cluster.keepalive`)."""
+        for node_id, heartbeat in self.alive.items():
+            if heartbeat.token == token:
+                self._silent_ticks[node_id] = 0
+
     def tick(self) -> list[Heartbeat]:
         """Count a tick, and return the nodes that are dead from now on."""
         self._silent_ticks.update(list(self.alive))

@@ -19,6 +19,7 @@ from flowplane_engine.node.cluster.common_time import CommonTime
 from flowplane_engine.node.cluster.data_watch import DataWatch
 from flowplane_engine.node.cluster.first_logs import create_first_logs
 from flowplane_engine.node.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
+from flowplane_engine.node.cluster.keepalive import KEEPALIVE_SUBJECT, Keepalive
 from flowplane_engine.node.cluster.leadership import Leadership
 from flowplane_engine.node.cluster.log_checks import LogChecks
 from flowplane_engine.node.cluster.log_link import LogLink
@@ -89,6 +90,7 @@ class ClusterNode(Node):
         self._served_jobs: frozenset[int] = frozenset()
         self._kept_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
+        self._keepalive = Keepalive(self._token, self._connection, idling)
         self._peers = Peers()
         self._rebuild = RebuildWatch(Rebuilds(folder.path, settings.disk_reserve_bytes), self._link)
         self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
@@ -325,8 +327,12 @@ class ClusterNode(Node):
         if self.serve_access is not None:
             handlers[_ACCESS_TOPIC] = self.serve_access
         try:
-            async with self._calls.serving(handlers), self._connection.subscription(HEARTBEAT_SUBJECT, self._hear):
-                with self._explaining_damage(), self._rebuild.noting_damage():
+            async with (
+                self._calls.serving(handlers),
+                self._connection.subscription(HEARTBEAT_SUBJECT, self._hear),
+                self._connection.subscription(KEEPALIVE_SUBJECT, lambda token, _: self._peers.keep(token.decode())),
+            ):
+                with self._explaining_damage(), self._rebuild.noting_damage(), self._keepalive.running():
                     await self._run_tasks()
         finally:
             await self._link.close()
@@ -462,6 +468,7 @@ class ClusterNode(Node):
             self.idling.begin()
         else:
             self.idling.end()
+        self._keepalive.note_heartbeat()
         await self._connection.publish(HEARTBEAT_SUBJECT, heartbeats.encode_heartbeat(heartbeat))
 
     @property

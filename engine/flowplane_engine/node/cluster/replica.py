@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _RETRY_SECONDS: Final = 0.25
+_REPLAY_SECONDS: Final = 0.05
 _RELOAD_SECONDS: Final = 2.0
 # Beyond this, announced records are dropped and read from the log later.
 _MAX_ANNOUNCED_BYTES: Final = 16 * 1024 * 1024
@@ -209,7 +211,7 @@ class ClusterReplica(Replica):
                 announced = self._announced
                 self._announced = deque()
                 self._announced_bytes = 0
-                self._apply(replay, announced)
+                await self._apply(replay, announced)
                 if self._is_lagging:
                     await self._catch_up(replay)
                 if self.watch.has_lost_records:
@@ -231,17 +233,29 @@ class ClusterReplica(Replica):
     async def _catch_up(self, replay: Replay) -> None:
         """Read records until the server that is asked has no more. The next heartbeat shows whether that was all."""
         with suppress(LogUnavailable):
-            while not self._is_stopping and self._apply(replay, await self.log.read_next()) and self._is_lagging:
+            while not self._is_stopping and await self._apply(replay, await self.log.read_next()) and self._is_lagging:
                 pass
         if self.log.last_position + 1 < self.log.first_position:
             raise _Behind
 
-    def _apply(self, replay: Replay, messages: Iterable[bytes]) -> bool:
-        """Apply those messages that continue the log, and return whether there were any."""
+    async def _apply(self, replay: Replay, messages: Iterable[bytes]) -> bool:
+        """Apply those messages that continue the log, and return whether there were any.
+
+        A record's size says little of its work, and this node may lead other partitions, so it pauses by the clock.
+        """
+        remaining = deque(messages)
+        has_applied = self._apply_some(replay, remaining)
+        while remaining:
+            await asyncio.sleep(0)
+            has_applied |= self._apply_some(replay, remaining)
+        return has_applied
+
+    def _apply_some(self, replay: Replay, messages: deque[bytes]) -> bool:
+        deadline = time.monotonic() + _REPLAY_SECONDS
         before = self.log.last_position
         with replay.catching_up():
-            for message in messages:
-                if (record := self.log.accept(message)) is not None:
+            while messages and time.monotonic() < deadline:
+                if (record := self.log.accept(messages.popleft())) is not None:
                     replay.apply(record)
                     self._note_writer(replay.last_writer)
                     self.snapshotting.record_written(len(record))

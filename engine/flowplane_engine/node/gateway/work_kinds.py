@@ -47,7 +47,7 @@ def taking_turns(
     classify: Callable[[Partition, Any], Hashable] = _CLASSIFIERS.get(name, lambda *_: None)
 
     async def handle(request: Any) -> Any:
-        await partition.take_turn((name, classify(partition, request)))
+        await partition.take_turn((name, classify(partition, request)), request)
         return await handler(request)
 
     return handle

@@ -19,7 +19,6 @@ from typing import Any, Protocol, TypeVar
 from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.flow.tracing import Tracer
 from flowplane_engine.core.limits.cell_facts import FULL_OUTBOXES, CellFacts
-from flowplane_engine.core.limits.deadlines import Deadlines
 from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging.page_rows import PagesFailed
@@ -47,8 +46,8 @@ MAX_OPEN_BYTES = 64 * 1024 * 1024
 # A machine's clock may be set forwards while this node waits for the next timer.
 MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
-# After this time, a command's remaining steps are postponed. A node that is silent for a second loses its partitions.
-MAX_COMMAND_SECONDS = 0.25
+# The calls that wait for their turn may take an eighth of the memory.
+_WAITING_SHARE = 8
 MAX_SLICE_SECONDS = 0.1
 
 
@@ -131,7 +130,9 @@ class Partition:
         self.memory_limits = MemoryLimits(capacity.memory_limit_bytes)
         self.host: Host = StaticHost()
         self.cells = CellFacts()
-        self.time_sharing = TimeSharing()
+        self.time_sharing = TimeSharing(
+            min(capacity.memory_limit_bytes // _WAITING_SHARE or MAX_OPEN_BYTES, MAX_OPEN_BYTES)
+        )
         self._command_began_at = 0.0
         self._slice_seconds = TURN_SECONDS
         self._clock = clock
@@ -161,15 +162,19 @@ class Partition:
         """Like `is_leading`, but false once `stop` was called: further commands would delay the next leader."""
         return self.is_leading and not self._is_stopping
 
-    async def take_turn(self, kind: Hashable) -> None:
-        """Return when the node has time for a call of this kind.
+    async def take_turn(self, kind: Hashable, request: Any = None) -> None:
+        """Return when the node has time for a call of this kind. `request` is the call's message, if it has one.
 
         Raises:
             Overloaded: too much work is waiting.
             NotLeader: another node has taken over meanwhile.
         """
         if not self.time_sharing.try_admit(kind):
-            await self.time_sharing.wait(kind)
+            try:
+                await self.time_sharing.wait(kind, 0 if request is None else len(request.SerializeToString()))
+            except Overloaded:
+                self.counts.refusals += 1
+                raise
             if self._is_replicated and not self.accepts_commands:
                 raise NotLeader
 
@@ -352,7 +357,7 @@ class Partition:
         self.engine = engine
         engine.take_over(self.memory_limits, self.host, self.cells)
         engine.contain_failures(self.report_failure)
-        engine.follow_deadlines(Deadlines(self._is_slice_over, self._is_command_overdue))
+        engine.limit_slices(self._is_slice_over)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True
@@ -488,9 +493,6 @@ class Partition:
 
     def _is_slice_over(self) -> bool:
         return time.monotonic() - self._command_began_at > self._slice_seconds
-
-    def _is_command_overdue(self) -> bool:
-        return time.monotonic() - self._command_began_at > MAX_COMMAND_SECONDS
 
     def _process_due_in_turn(self) -> None:
         self._timer = None

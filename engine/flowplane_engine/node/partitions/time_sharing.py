@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
 TURN_SECONDS: Final = 0.02
-_CHEAP_SECONDS: Final = 0.003
+# Work counts as cheap up to this share of the last full turn.
+_CHEAP_SHARE: Final = 0.2
 # The pause after a full turn, as a share of that turn.
 _PAUSE_SHARE: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 0.05
@@ -31,6 +32,7 @@ _MAX_COST_SECONDS: Final = 0.5
 _MIN_COST_SECONDS: Final = 0.0001
 _MAX_KINDS: Final = 1000
 MAX_WAITING: Final = 10_000
+_RESERVE_FACTOR: Final = 1.5
 # The node that has forwarded a call waits longer, so the client learns that nothing was done.
 MAX_WAIT_SECONDS: Final = 25.0
 
@@ -46,7 +48,10 @@ class _Queue:
 class TimeSharing:
     """Admits work. What is admitted counts as running until the next admission, or until the turn ends."""
 
-    def __init__(self) -> None:
+    def __init__(self, max_bytes: int) -> None:
+        """`max_bytes` bounds the requests that wait."""
+        self._max_bytes = max_bytes
+        self._waiting_bytes = 0
         self._queues: dict[Hashable, _Queue] = {}
         self._waiting = 0
         self._costs: dict[Hashable, float] = {}
@@ -54,24 +59,31 @@ class TimeSharing:
         self._running: Hashable = None
         self._running_since = 0.0
         self._used_seconds = 0.0
+        self._surprise_seconds = 0.0
         self._is_turn_open = False
         self._pause: asyncio.TimerHandle | None = None
         self._has_paused = False
+        self._cheap_seconds = 0.0
         self._callbacks: dict[Hashable, asyncio.Task[None]] = {}
 
     def try_admit(self, kind: Hashable) -> bool:
         """Return whether work of a kind may run at once. If not, call `wait`."""
         return not self._queues and self._admit(kind)
 
-    async def wait(self, kind: Hashable) -> None:
+    async def wait(self, kind: Hashable, size: int = 0) -> None:
         """Return when a client's work may run. Raises `Overloaded` if too much waits, or for too long."""
-        if self._waiting >= MAX_WAITING:
+        # A reserve keeps the kind that has filled the queues from shutting out the others.
+        factor = 1 if kind in self._queues else _RESERVE_FACTOR
+        if self._waiting >= factor * MAX_WAITING or self._waiting_bytes + size > factor * self._max_bytes:
             raise Overloaded
+        self._waiting_bytes += size
         try:
             async with asyncio.timeout(MAX_WAIT_SECONDS):
                 await self._wait(kind)
         except TimeoutError:
             raise Overloaded from None
+        finally:
+            self._waiting_bytes -= size
 
     def run_soon(self, kind: Hashable, work: Callable[[], None]) -> None:
         """Run the node's own work now or in its turn, unless work of this kind waits already."""
@@ -109,7 +121,7 @@ class TimeSharing:
 
     def _admit(self, kind: Hashable) -> bool:
         self._count_time()
-        if self._used_seconds >= TURN_SECONDS or (self._pause and self._estimate(kind) > _CHEAP_SECONDS):
+        if self._used_seconds >= TURN_SECONDS or (self._pause and self._estimate(kind) > self._cheap_seconds):
             return False
         self._running = kind
         self._open_turn()
@@ -125,8 +137,10 @@ class TimeSharing:
             self._running = None
             seconds = min(now - self._running_since, _MAX_COST_SECONDS)
             self._used_seconds += seconds
+            if kind not in self._costs and seconds >= TURN_SECONDS:
+                self._surprise_seconds = seconds
             # One slow call is often chance, such as a garbage collection, so an estimate only grows by steps.
-            self._costs[kind] = min(seconds, 4 * self._costs.get(kind, seconds) + _MIN_COST_SECONDS)
+            self._costs[kind] = min(seconds, 10 * self._costs.get(kind, seconds) + _MIN_COST_SECONDS)
             if self._queues:
                 self._fair_share += seconds / len(self._queues)
                 if kind in self._queues:
@@ -144,9 +158,14 @@ class TimeSharing:
         if self._used_seconds >= TURN_SECONDS and self._pause is None and not self._has_paused:
             seconds = min(_PAUSE_SHARE * self._used_seconds, _MAX_PAUSE_SECONDS)
             self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause)
+            self._cheap_seconds = _CHEAP_SHARE * self._used_seconds
         self._used_seconds = 0.0
         self._is_turn_open = False
         self._has_paused = False
+        if self._surprise_seconds:
+            # A new kind was costly. The new kinds that came with it probably belong to the same burst.
+            self._costs = dict.fromkeys(self._queues, self._surprise_seconds) | self._costs
+            self._surprise_seconds = 0.0
         if len(self._costs) > _MAX_KINDS:
             self._costs.clear()
         if self._queues:
@@ -162,7 +181,7 @@ class TimeSharing:
         heap = []
         for number, (kind, queue) in enumerate(self._queues.items()):
             cost = self._estimate(kind)
-            if self._pause is None or cost <= _CHEAP_SECONDS:
+            if self._pause is None or cost <= self._cheap_seconds:
                 heap.append((queue.served_seconds + cost, number, cost, iter(queue.waiters)))
         heapq.heapify(heap)
         planned = 0.0

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.protocol.losses import LossCause, LossKind
+from flowplane_engine.view.history.losses import LossCounter
 from flowplane_engine.view.history.tables.rows import to_json
-from flowplane_engine.view.history.tables.step_tables import SHORT_BYTES
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, StoredValue
 
 if TYPE_CHECKING:
@@ -22,6 +23,10 @@ if TYPE_CHECKING:
 _READ: Final = """
 SELECT v.name, v.size, v.value FROM json_each(?) wanted
 CROSS JOIN variables v ON v.instance = ? AND v.scope = ? AND v.name = wanted.value"""
+_COPY_REFERENCES: Final = """
+INSERT OR IGNORE INTO attachment_references SELECT ?, id FROM attachment_references WHERE instance = ?"""
+# The history lacks an output collection that began before release 1.8.0. Its copy is shown as a list that was cut.
+_UNKNOWN: Final = StoredValue(MAX_VALUE_BYTES + 1, "[")
 
 
 class CopiedValues:
@@ -34,17 +39,14 @@ class CopiedValues:
         collections: OutputCollections,
         locate: Callable[[int], tuple[int | None, int]],
     ) -> None:
+        self._database = database
         self._execute = database.execute
         self._buffer = buffer
         self._collections = collections
         self._locate = locate
 
-    def read(self, event: VariablesCopied) -> dict[str, StoredValue]:
-        """Return an event's variables in their order.
-
-        A copy has what the history has of its original: perhaps only the start of a large value, and nothing of an
-        output collection that began before release 1.8.0.
-        """
+    def read(self, event: VariablesCopied, now: int) -> dict[str, StoredValue]:
+        """Return an event's variables in their order. The copy of a value that was cut for space is cut too."""
         found = {}
         wanted: dict[int, dict[str, str]] = defaultdict(dict)
         for name, value in event.values.items():
@@ -56,8 +58,19 @@ class CopiedValues:
                 wanted[event.key - value[0]][name] = value[1]
         for scope, names in wanted.items():
             values = self._read_scope(scope, set(names.values()))
-            found |= {name: values[original] for name, original in names.items() if original in values}
-        return {name: found[name] for name in event.values if name in found}
+            for name, original in names.items():
+                copy = values.get(original, _UNKNOWN)
+                if copy.size > MAX_VALUE_BYTES and not copy.whole and event.values[name] != 0:
+                    copy = copy._replace(whole=self._read_whole(scope, original))
+                    if not copy.whole:
+                        self._note_cut(event.key, scope, now)
+                found[name] = copy
+        return {name: found[name] for name in event.values}
+
+    def _note_cut(self, scope: int, origin: int, now: int) -> None:
+        """Count the loss. The missing part may refer to any document of the original's instance."""
+        LossCounter(self._database, LossCause.SIZE_LIMIT, now).add(LossKind.VALUES, 1)
+        self._execute(_COPY_REFERENCES, (self._locate(scope)[0], self._locate(origin)[0]))
 
     def _read_scope(self, scope: int, names: set[str]) -> dict[str, StoredValue]:
         instance, step = self._locate(scope)
@@ -68,15 +81,10 @@ class CopiedValues:
         values = self._collections.read(scope, step, names)
         for name in (names & rows.keys()) - values.keys():
             size, stored = rows[name]
-            if size <= SHORT_BYTES:
-                values[name] = StoredValue(size, stored)
-            else:
-                values[name] = StoredValue(size, self._buffer.shared.read(stored), self._read_whole(scope, name, size))
+            values[name] = StoredValue(size, self._buffer.shared.read(stored))
         return values
 
-    def _read_whole(self, scope: int, name: str, size: int) -> str | None:
-        if size <= MAX_VALUE_BYTES:
-            return None
+    def _read_whole(self, scope: int, name: str) -> str | None:
         if (scope, name) in self._buffer.large_values:
             stored, _, _ = self._buffer.large_values[scope, name]
         else:

@@ -272,7 +272,7 @@ class Elements:
     def _copy_variables(self, event: e.VariablesCopied) -> None:
         instance, _ = self.locate(event.key)
         buffer = self.buffer
-        values = self._copies.read(event)
+        values = self._copies.read(event, self.now)
         changed = {name: value for name, value in values.items() if event.values[name] != 0}
         for name, (size, text, whole) in changed.items():
             if REFERENCE_MARK in (whole or text):

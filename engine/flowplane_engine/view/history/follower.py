@@ -10,6 +10,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.records.events import Event, VariablesCopied
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.protocol.losses import LossCause
 from flowplane_engine.storage.log import frames
@@ -47,6 +48,8 @@ MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
 # A standby without history copies another view in seconds, while reading a long log under load takes minutes.
 _MAX_REPLAYED_RECORDS: Final = 1000
 _CURRENT_MS: Final = 10 * SECOND
+# A transaction also ends after this much of values that the log only names.
+_MAX_COPIED_BYTES: Final = 8 * 1024 * 1024
 # What an event raises if it does not fit the tables.
 _MISFITS: Final = (LookupError, TypeError, AssertionError)
 
@@ -298,6 +301,7 @@ class Follower:
         position = projection.position
         while position < last:
             batches = []
+            copied_bytes = 0
             start = position
             stored = None
             for message in await self._fetch_many(partition, position, last):
@@ -307,7 +311,10 @@ class Follower:
                 if (batch := reader.read(found[1])) is not None:
                     batches.append(batch)
                     self._read_events += len(batch.events)
+                    copied_bytes += _measure_copies(batch.events)
                     stored = position, frames.checksum_of(message)
+                    if copied_bytes > _MAX_COPIED_BYTES:
+                        break
             if stored is not None:
                 projection.store_batches(batches, *stored)
             # A replica lags, or the log was truncated since the report. The next one tells.
@@ -417,6 +424,10 @@ class Follower:
                     tls = None
                 await self._client.connect(access.address, USER, access.password, tls)
             return self._client
+
+
+def _measure_copies(events: list[Event]) -> int:
+    return sum(event.size for event in events if type(event) is VariablesCopied)
 
 
 def _read_snapshots(log: LogRange, first: int, last: int = 2**63) -> Iterator[tuple[int, memoryview]]:

@@ -32,7 +32,12 @@ _TOPIC_BYTES: Final = """
 SELECT avg(40 + 2 * length(CAST(name || correlation_key AS BLOB)))
 FROM (SELECT * FROM topics ORDER BY seen_at DESC LIMIT 100)"""
 
-_DELETE_LARGE_VALUES: Final = "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} ORDER BY rowid LIMIT {1})"
+_DELETE_LARGE_VALUES: Final = (
+    "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} WHERE {1} ORDER BY rowid LIMIT {2})"
+)
+# The large values of active scopes go last, because later copies are made from them.
+_HAS_ENDED: Final = "NOT EXISTS (SELECT 1 FROM elements WHERE key = scope AND ended_at IS NULL)"
+_VALUES: Final = (("earlier_values", "1", 200), ("large_values", _HAS_ENDED, 8), ("large_values", "1", 8))
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
 # The order in which they are deleted for space, and whether they count as troubled.
 _OUTCOMES: Final = (
@@ -66,8 +71,8 @@ def delete_old(
 
 def delete_large_values(database: sqlite3.Connection, max_bytes: int, losses: LossCounter) -> Iterator[None]:
     """Delete earlier values, and then cut large ones, until the file is this small. Yields between transactions."""
-    for table, at_once in (("earlier_values", 200), ("large_values", 8)):
-        query = _DELETE_LARGE_VALUES.format(table, at_once)
+    for table, condition, at_once in _VALUES:
+        query = _DELETE_LARGE_VALUES.format(table, condition, at_once)
         while measure_bytes(database)[0] > max_bytes:
             with transaction(database):
                 count = database.execute(query).rowcount

@@ -79,15 +79,30 @@ def test_a_worker_gets_a_large_one_whether_or_not_it_names_it():
     assert json.loads(scenario.engine.job_variables(job, {"votes"})) == {"votes": ["x" * 300_000, None]}
 
 
-@pytest.mark.parametrize("common_format", [6, 7])
-def test_a_called_process_gets_a_large_one_although_it_does_not_name_it(common_format):
+@pytest.mark.parametrize(
+    ("size", "inputs", "is_copied"),
+    [(200_000, {}, True), (3_500_000, {}, False), (3_500_000, {"n": "=votes[2]"}, True)],
+)
+def test_a_called_process_gets_a_large_one_unless_that_would_needlessly_fill_its_jobs(size, inputs, is_copied):
     each = b.loop("=for i in 1..30 return i", "item", "votes", "=answer", sequential=True)
-    child = b.process(b.start(), service_task("child"), process_id="called")
-    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)))
-    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
+    child = b.process(b.start(), service_task("child", inputs=inputs), process_id="called")
+    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
     scenario.start()
-    scenario.complete("child", {"answer": "x" * 200_000})
-    assert scenario.complete("child")["votes"] == ["x" * 200_000, *[None] * 29]
+    scenario.complete("child", {"answer": "x" * size})
+    scenario.wait(1)
+    assert (scenario.complete("child").get("votes") == ["x" * size, *[None] * 29]) is is_copied
+
+
+@pytest.mark.parametrize(("megabytes", "is_copied"), [(48, True), (4, False)])
+def test_parallel_calls_get_a_large_one_unless_the_copies_would_stop_their_instance(megabytes, is_copied):
+    each = b.loop("=for i in 1..1000 return i", "item", "votes", "=answer")
+    child = b.process(b.start(), service_task("child"), process_id="called")
+    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
+    scenario.do(scenario.engine.set_limits, {"instance_megabytes": megabytes})
+    scenario.start()
+    while scenario.engine.next_due():
+        scenario.wait(1)
+    assert (scenario.problems(), "votes" in scenario.complete("child")) == ([], is_copied)
 
 
 def test_the_log_takes_little_for_each_item_of_a_large_activity():
@@ -107,10 +122,12 @@ def test_an_event_subprocess_that_watches_it_adds_no_result():
     assert scenario.results[key] == {"all": [1]}
 
 
-def test_many_sequential_calls_do_not_each_log_a_large_one():
+@pytest.mark.parametrize("common_format", [6, 7])
+def test_many_sequential_calls_do_not_each_log_a_large_one(common_format):
     each = b.loop("=for i in 1..200 return i", "item", "votes", "=answer", sequential=True)
     child = b.process(b.start(), service_task("child"), process_id="called")
     scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
     scenario.start()
     for _ in range(200):
         scenario.complete("child", {"answer": "x" * 2000})

@@ -25,6 +25,31 @@ def cluster(tmp_path):
         yield cluster
 
 
+SLOW_STARTS = """
+import time
+from flowplane_engine.__main__ import main
+from flowplane_engine.core.engine import Engine
+create = Engine.create_instance
+def create_instance(*arguments, **options):
+    end = time.monotonic() + 5
+    while time.monotonic() < end:
+        pass
+    return create(*arguments, **options)
+Engine.create_instance = create_instance
+main()
+"""
+
+
+def test_a_leader_that_computes_one_command_for_seconds_keeps_its_partition(tmp_path):
+    with Cluster(tmp_path, partitions=1, program=("-c", SLOW_STARTS)) as cluster:
+        cluster.deploy(process(start(), end()))
+        terms = cluster.errors().count("leading partition=")
+
+        cluster.nodes[cluster.leaders()[1]].create()
+
+        assert cluster.errors().count("leading partition=") == terms > 0
+
+
 def test_a_leader_is_killed_under_load_and_no_order_is_lost(cluster):
     with (load := Load(cluster)).running():
         load.advance()

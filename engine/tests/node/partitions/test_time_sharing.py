@@ -4,7 +4,6 @@ import asyncio
 import time
 
 import pytest
-from flowplane_engine.core.limits.deadlines import Deadlines
 from flowplane_engine.node.errors import Overloaded
 from flowplane_engine.node.partitions import time_sharing
 from flowplane_engine.support.timeouts import expire_unless_stalled
@@ -22,11 +21,11 @@ class Machine:
     def __init__(self):
         self.now = 0.0
         self.done = []
-        self.sharing = time_sharing.TimeSharing()
+        self.sharing = time_sharing.TimeSharing(max_bytes=1000)
 
-    async def work(self, kind, seconds):
+    async def work(self, kind, seconds, size=0):
         if not self.sharing.try_admit(kind):
-            await self.sharing.wait(kind)
+            await self.sharing.wait(kind, size)
         self.now += seconds
         self.done.append(kind)
 
@@ -58,6 +57,36 @@ def test_a_cheap_call_and_its_response_wait_for_one_costly_call_of_a_burst(kinds
     machine.run(scenario)
 
     assert machine.done == ["cheap", kinds[0], "cheap", "response", *kinds[1:]]
+
+
+@pytest.mark.parametrize("earlier_seconds", [None, 0.004, 0.03])
+@pytest.mark.parametrize("arrival", [0.3, 3.1])
+def test_a_new_or_middling_kind_does_not_wait_for_a_burst_of_many_kinds(earlier_seconds, arrival):
+    machine = Machine()
+
+    async def scenario():
+        if earlier_seconds:
+            await machine.work("bystander", earlier_seconds)
+            await asyncio.sleep(1)
+        burst = asyncio.gather(*(machine.work(kind, 0.2) for kind in range(20)))
+        await asyncio.sleep(arrival)
+        machine.done.append("arrival")
+        await machine.work("bystander", 0.004)
+        await burst
+
+    machine.run(scenario)
+
+    assert "bystander" in machine.done[machine.done.index("arrival") :][:3]
+
+
+def test_a_kind_that_fills_the_queues_is_refused_and_others_are_not():
+    machine = Machine()
+
+    async def scenario():
+        calls = [machine.work(kind, 0.2, size=500) for kind in ["large"] * 4 + ["other"]]
+        return await asyncio.gather(*calls, return_exceptions=True)
+
+    assert [isinstance(it, Overloaded) for it in machine.run(scenario)] == [False, False, False, True, False]
 
 
 def test_a_flood_of_cheap_calls_leaves_costly_ones_their_share():
@@ -117,18 +146,18 @@ def test_a_timeout_does_not_count_the_nodes_own_stall(stall, response, has_expir
     assert machine.run(scenario) is has_expired
 
 
-@pytest.mark.parametrize(("script", "slices"), [("=1", 0), (COSTLY, 3)])
-def test_without_time_left_only_costly_steps_are_postponed_and_each_slice_gets_further(script, slices):
-    scenario = Scenario(b.process(b.start(), *(b.script_task(name, script, name) for name in "abc"), b.end()))
-    scenario.engine.follow_deadlines(Deadlines(lambda: True, lambda: True))
+@pytest.mark.parametrize(("script", "completed"), [("=1", 3), (COSTLY, 1)])
+def test_without_time_left_a_costly_slice_ends_after_an_item_and_never_within_one(script, completed):
+    scripts = [b.script_task(name, script, name) for name in "ab"]
+    scenario = Scenario(b.process(b.start(), b.catch("wait", b.timer("PT1S")), *scripts, b.end()))
+    scenario.engine.limit_slices(lambda: True)
+    for _ in range(3):
+        scenario.start()
+    scenario.engine.state.now += 1000
 
-    key = scenario.start()
-    for _ in range(slices):
-        assert key not in scenario.results
-        scenario.engine.state.now = scenario.engine.next_due()
-        scenario.do(scenario.engine.process_due)
+    scenario.do(scenario.engine.process_due)
 
-    assert list(scenario.results[key]) == ["a", "b", "c"]
+    assert len(scenario.results) == completed
 
 
 @pytest.mark.product

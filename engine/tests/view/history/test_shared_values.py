@@ -145,3 +145,15 @@ def test_the_copy_of_a_value_that_was_cut_for_space_is_marked_as_cut():
 
     found = scenario.read("POST /variables/search", query="truncateValues=false", filter={"name": "large"})
     assert [it["isTruncated"] for it in found["items"]] == [True] * 3
+    assert sum(scenario.count_losses().values()) == 3
+
+
+def test_setting_a_value_that_was_cut_again_makes_it_whole():
+    scenario = begin(items=1)
+    key = scenario.start({"large": LARGE})
+    list(retention.delete_large_values(scenario.database, 0, scenario.losses))
+
+    scenario.set(key, large=LARGE)
+
+    found = scenario.read("POST /variables/search", query="truncateValues=false", filter={"name": "large"})
+    assert json.loads(found["items"][0]["value"]) == LARGE

@@ -19,6 +19,7 @@ from tools.bench.support.sizes import sized
 
 _BURST = sized(16, tiny=2)
 _ITEMS = list(range(sized(50, tiny=2)))
+_PROCESSES = [f"rated{number}" for number in range(_BURST)]
 _PAUSE_SECONDS = 0.02
 _RATE_ITEMS = models.rule_task("rate", models.for_each_item("items"))
 _TIMER = (
@@ -29,6 +30,7 @@ _FILES = {
     # No index helps with cells that read a variable, so the table stays costly.
     "rate.dmn": models.decision_table("rate", ["item"], [[f"base + {number}"] for number in range(500)]),
     "rated.bpmn": models.process("rated", _RATE_ITEMS),
+    **{f"{name}.bpmn": models.process(name, _RATE_ITEMS) for name in _PROCESSES},
     "timed.bpmn": models.process("timed", _TIMER, _RATE_ITEMS),
     "joined.bpmn": models.process("joined", models.script_task("count(for it in wanted return lines[sku = it][1])")),
 }
@@ -36,7 +38,13 @@ _FILES = {
 
 async def measure_bursts(bench: Bench) -> AsyncIterator[Figure]:
     """Send each kind of burst to one node and to three. The earlier release gets only the first kind."""
-    bursts = {"decisions": _rate, "long expressions": _join, "timers": _rate_later, "deployments": _deploy}
+    bursts = {
+        "decisions": _rate,
+        "different processes": _rate_apart,
+        "long expressions": _join,
+        "timers": _rate_later,
+        "deployments": _deploy,
+    }
     for nodes, where in ((1, "one node"), (3, "three nodes")):
         async with bench.running(nodes=nodes) as target:
             await target.deploy(_FILES)
@@ -77,6 +85,10 @@ async def _rate(target: Target) -> None:
     await _run(target, "rated", {"base": 0, "items": _ITEMS})
 
 
+async def _rate_apart(target: Target) -> None:
+    await asyncio.gather(*(_run(target, name, {"base": 0, "items": _ITEMS}, count=1) for name in _PROCESSES))
+
+
 async def _rate_later(target: Target) -> None:
     due = datetime.now(UTC) + timedelta(seconds=1)
     await _run(target, "timed", {"base": 0, "items": _ITEMS, "due": due.isoformat()})
@@ -89,4 +101,6 @@ async def _join(target: Target) -> None:
 
 async def _deploy(target: Target) -> None:
     files = [{"tariff.dmn": make_tariff(f"tariff{number}", 1000)} for number in range(2 * _BURST)]
+    tasks = [models.script_task(f"amount + {number}") for number in range(500)]
+    files[::2] = [{"long.bpmn": models.process(f"long{number}", *tasks)} for number in range(_BURST)]
     await for_each(target.deploy, files)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from flowplane_engine.languages.bpmn.document import XmlElement
-    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.bpmn.graph import Element, Process
     from flowplane_engine.languages.bpmn.reading.source import Source
 
 DEFAULT_RETRIES = "3"
@@ -215,6 +215,13 @@ def find_result_variable(result: Expression) -> str:
     """Return the variable that an output element reads, or "" if it is more than a variable or a property of one."""
     variable = _VARIABLE.fullmatch(result.text)
     return variable["name"] if variable else ""
+
+
+def may_process_read(process: Process, name: str) -> bool:
+    """Return whether an expression or a decision in a process's file may read a variable."""
+    if name not in process.may_read:
+        process.may_read[name] = _may_read(document.parse_xml(process.xml), name)
+    return process.may_read[name]
 
 
 def _may_read(xml: XmlElement, name: str) -> bool:

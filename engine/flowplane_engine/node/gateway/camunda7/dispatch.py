@@ -36,7 +36,9 @@ async def run_call(partition: Partition, call: Camunda7Call) -> Found:
     command = _decode(call.command)
     if isinstance(command, commands.Start):
         kind = classify_start(command.process_id, command.process_key, call.variables)
+    elif isinstance(command, commands.Evaluate):
+        kind = hash(call.command)
     else:
         kind = classify_job(partition, call.key)
-    await partition.take_turn((type(command), kind))
+    await partition.take_turn((type(command), kind), call)
     return Found(await _HANDLERS[type(command)](partition, call, command))
