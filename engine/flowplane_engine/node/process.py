@@ -7,6 +7,7 @@ import logging
 import signal
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.core.state.listings import count_user_tasks
 from flowplane_engine.node.audit.access_routes import AccessRoutes
 from flowplane_engine.node.audit.access_sharing import AccessSharing
 from flowplane_engine.node.audit.change_journal import ChangeJournal
@@ -120,7 +121,8 @@ def connect_parts(
     audiences = Audiences((settings.audience, *settings.earlier_audiences), revocations)
     journal = ChangeJournal(folder.path)
     verifier = _make_verifier(settings, revocations)
-    handlers = StartThrottle(node).wrap(node_handlers(node))
+    throttle = StartThrottle(node)
+    handlers = throttle.wrap(node_handlers(node))
     authorize = verifier.authorize if verifier else None
     resources = ResourceMeter(node, folder.path)
     events = EventLog(node, waits_for_archive=bool(interval))
@@ -133,6 +135,7 @@ def connect_parts(
         versions,
         Services(resources, serve_manual_steps(handlers, commands), entries, events, erasures),
     )
+    throttle.find_lag_seconds = keeper.find_lag_seconds
     view = ViewHost(node, keeper, events, has_view=settings.has_view, audiences=audiences)
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     archive = CellArchive(node, versions, settings, view_data, erasures)
@@ -152,6 +155,7 @@ def connect_parts(
         ask_view,
         is_test=settings.is_test,
         list_audiences=audiences.list_accepted,
+        count_tasks=lambda: node.layout.cells * sum(map(count_user_tasks, node.list_states())),
     )
     camunda7 = Camunda7Routes(node, handlers, ask_view, view.presence, verifier, journal, otherwise=rest.route)
     http = ViewRoutes(

@@ -81,6 +81,7 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         has_monitors, prepared_cells: the same.
         keeps_connector_jobs: the connectors are off by default.
         known_events, stored_events, archived_events: positions in the event log.
+        lag_ms: how far the active view is behind, if slower starts would help it.
     """
 
     generation: int = 0
@@ -106,3 +107,4 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     keeps_connector_jobs: bool = False
     has_monitors: bool | None = None
     prepared_cells: int = 1
+    lag_ms: int = 0

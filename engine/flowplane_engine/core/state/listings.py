@@ -7,6 +7,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -81,6 +82,11 @@ def _list_next(state: State, in_memory: Iterable[int], name: tuple[str, ...], af
     if len(on_disk) == _PORTION:
         last_key = min(last_key, on_disk[-1])
     return sorted(key for key in (*in_memory, *on_disk) if after < key <= last_key)
+
+
+def count_user_tasks(state: State) -> int:
+    """Count the open user tasks."""
+    return len(state.user_tasks) + sum(state.pages.count("jobs", NATIVE_USER_TASK_TYPE).values())
 
 
 def list_user_tasks(state: State) -> Iterator[Job]:

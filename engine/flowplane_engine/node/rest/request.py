@@ -34,6 +34,7 @@ class RestRequest:
         parameters: those of the query, which the route has declared.
         scopes: the token's, which have admitted it to the route. None allows everything.
         list_audiences: returns those that the node accepts, the current one first.
+        count_tasks: returns about how many user tasks are open in the cluster.
     """
 
     route: str
@@ -48,6 +49,7 @@ class RestRequest:
     is_test: bool = False
     scopes: frozenset[str] | None = None
     list_audiences: Callable[[], tuple[str, ...]] = lambda: ("",)
+    count_tasks: Callable[[], int] = lambda: 0
 
     @property
     def key(self) -> int:

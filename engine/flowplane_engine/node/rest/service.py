@@ -87,6 +87,7 @@ class RestService:
         *,
         is_test: bool = False,
         list_audiences: Callable[[], tuple[str, ...]] = lambda: ("",),
+        count_tasks: Callable[[], int] = lambda: 0,
     ) -> None:
         """`authorize` checks the authorization header; None allows all."""
         self._handlers = handlers
@@ -96,6 +97,7 @@ class RestService:
         self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
         self._is_test = is_test
         self._list_audiences = list_audiences
+        self._count_tasks = count_tasks
         self._table = load_table()
         # The token is checked before the route is looked up, so that a stranger learns nothing about other paths.
         public_paths = [re.sub(r"\{.*", ".*", route.path) for route in self._table.routes if route.is_public]
@@ -163,6 +165,7 @@ class RestService:
                 self._is_test,
                 scopes,
                 self._list_audiences,
+                self._count_tasks,
             )
             result = await route.handler(request)
             if result is None:

@@ -32,8 +32,10 @@ if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestHandler
     from flowplane_engine.node.server.http import HttpResponse
 
-# A view that is down, rebuilding or behind keeps a task list waiting this long.
+# A view that is down, rebuilding or behind keeps a task list waiting at least this long.
 _VIEW_SECONDS: Final = 2.0
+# This is four times what a task costs the node's scan, because that time is also taken from all commands.
+_WAIT_SECONDS_PER_TASK: Final = 0.0003
 
 route = make_router(FIRST_REST, scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS), spread=Spread.OWN_CELL)
 
@@ -48,7 +50,7 @@ async def _search(request: RestRequest) -> HttpResponse | dict[str, Any]:
     if states & ENDED_STATES and (request.view or not states & OPEN_STATES):
         return await request.ask_view()
     with suppress(Refused, TimeoutError):
-        async with asyncio.timeout(_VIEW_SECONDS):
+        async with asyncio.timeout(max(_VIEW_SECONDS, _WAIT_SECONDS_PER_TASK * request.count_tasks())):
             return await request.ask_view()
     partitions = sorted(set(request.topology.layout.all_partition_ids) - request.topology.postponed_partitions)
     calls = [request.call("SearchUserTasks", PartitionSearch(partition, search)) for partition in partitions]

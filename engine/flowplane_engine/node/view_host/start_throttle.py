@@ -1,24 +1,32 @@
-"""Slows down the calls that start instances while the view lags, so that the log need not be truncated without it."""
+"""Slows down the calls that start instances while the view lags.
+
+A lag in seconds makes reads wait, and `StartPace` keeps it short. A lag in bytes is far more serious, because the log
+might have to be truncated without the view. It slows starts down further, and in the end refuses them.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.errors import Overloaded
 from flowplane_engine.node.partitions.view_lag import HARMLESS_LAG
+from flowplane_engine.node.view_host.history_lag import STUCK_SECONDS
+from flowplane_engine.node.view_host.start_pace import StartPace
 from flowplane_engine.protocol.roles import Fitness
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterator
 
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
 
 _CHECK_SECONDS: Final = 0.1
 _LAG_FACT: Final = "view lag"
+_SECONDS_FACT: Final = "view lag seconds"
 # The time between two starts grows tenfold with each further tenth of lag, until it matches any view's speed.
 _MIN_INTERVAL_SECONDS: Final = 0.0002
 _TENFOLD_LAG: Final = 0.1
@@ -42,22 +50,29 @@ def find_deciding_lag(node: Node) -> float:
     return min(deciding_lags or lags.values(), default=0.0)
 
 
-def _find_remote_lag(node: Node) -> float:
+def _find_remote_lag(node: Node, fact: str) -> float:
     """Return the worst lag of another cell. A message or an idempotency key may start an instance in any cell."""
-    lags = (float(report.facts.get(_LAG_FACT, 0)) for report in node.cells.reports.values() if report.leads)
+    lags = (float(report.facts.get(fact, 0)) for report in node.cells.reports.values() if report.leads)
     return max(lags, default=0.0)
 
 
 class StartThrottle:
-    """Spaces out the starts of this node's clients. A fixed delay would not limit clients that call concurrently."""
+    """Spaces out the starts of this node's clients. A fixed delay would not limit clients that call concurrently.
+
+    Attributes:
+        find_lag_seconds: returns how far this cell's active view is behind.
+    """
 
     def __init__(self, node: Node) -> None:
+        self.find_lag_seconds: Callable[[], float] = lambda: 0.0
+        self._pace = StartPace(lambda: max(self.find_lag_seconds(), _find_remote_lag(node, _SECONDS_FACT)))
         self._node = node
         self._lag = 0.0
         self._next_check_at = 0.0
         self._next_start_at = 0.0
         self._waiting = 0
         node.cells.share(_LAG_FACT, lambda: b"%.2f" % find_deciding_lag(node))
+        node.cells.share(_SECONDS_FACT, lambda: b"%.2f" % self.find_lag_seconds())
 
     def wrap(self, handlers: Handlers) -> Handlers:
         """Return handlers whose starts wait for their turn, or raise `Overloaded` if that is too far away."""
@@ -85,12 +100,30 @@ class StartThrottle:
     def _call(
         self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any
     ) -> Awaitable[Any]:
+        if not starts(request):
+            return handler(request)
         if (now := time.monotonic()) >= self._next_check_at:
-            self._lag = max(find_deciding_lag(self._node), _find_remote_lag(self._node))
+            self._lag = max(find_deciding_lag(self._node), _find_remote_lag(self._node, _LAG_FACT))
             self._next_check_at = now + _CHECK_SECONDS
-        if self._lag > HARMLESS_LAG and starts(request):
+        if self._lag > HARMLESS_LAG:
             return self._call_later(handler, request)
+        if not self._pace.take_turn():
+            return self._call_in_turn(handler, request)
+        self._pace.count_start()
         return handler(request)
+
+    async def _call_in_turn(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
+        has_turn = False
+        if self._waiting < _MAX_WAITING:
+            with self._taking_places(request), suppress(TimeoutError):
+                async with asyncio.timeout(_MAX_WAIT_SECONDS):
+                    await self._pace.wait_for_turn()
+                    has_turn = True
+        # Up to this lag, reads still succeed, and the view may just as well hang.
+        if not has_turn and self._pace.lag_seconds > STUCK_SECONDS:
+            raise Overloaded(_REFUSAL)
+        self._pace.count_start()
+        return await handler(request)
 
     async def _call_later(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
         now = time.monotonic()
@@ -98,10 +131,15 @@ class StartThrottle:
         if self._lag >= _REFUSING_LAG or seconds > _MAX_WAIT_SECONDS or self._waiting >= _MAX_WAITING:
             raise Overloaded(_REFUSAL)
         self._next_start_at = now + seconds + _MIN_INTERVAL_SECONDS * 10 ** ((self._lag - HARMLESS_LAG) / _TENFOLD_LAG)
+        with self._taking_places(request):
+            await asyncio.sleep(seconds)
+        return await handler(request)
+
+    @contextmanager
+    def _taking_places(self, request: Any) -> Iterator[None]:
         places = 1 + len(getattr(request, "request", request).variables) // _PLACE_BYTES
         self._waiting += places
         try:
-            await asyncio.sleep(seconds)
+            yield
         finally:
             self._waiting -= places
-        return await handler(request)

@@ -18,6 +18,7 @@ from flowplane_engine.node.partitions.defects import describe_defects
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
+from flowplane_engine.node.view_host.history_lag import HistoryLag
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import CellMap
@@ -56,6 +57,9 @@ if TYPE_CHECKING:
 
 # Under load the view stores this much of the log in one transaction.
 _REPORT_SECONDS: Final = 0.25
+# Starts may have to wait for a view that lags, so the node wants to hear of its progress sooner.
+_LAGGING_SECONDS: Final = 0.4
+_LAGGING_REPORT_SECONDS: Final = 0.1
 _IDLE_REPORT_SECONDS: Final = 5.0
 RESPONSE_SECONDS: Final = 10.0
 _REPORTED_CHANGES: Final = ("exports", "rebuild", "connectors", "monitors")
@@ -108,6 +112,7 @@ class ViewChild:
 
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
+        self.lag = HistoryLag(lambda: {replica.id: replica.log.last_position for replica in node.replicas.values()})
         self.is_active = not node.layout.is_cluster
         self.has_current_standby = False
         self.has_peer_with_room = False
@@ -206,6 +211,7 @@ class ViewChild:
             finally:
                 self._channel = None
                 self.stored = Stored()
+                self.lag.follow(self.stored)
                 self._is_connected.clear()
                 self.stop()
                 await asyncio.to_thread(process.wait)
@@ -334,6 +340,7 @@ class ViewChild:
     async def _report_once(self, channel: Channel) -> Progress:
         progress = self._describe_progress()
         self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
+        self.lag.follow(self.stored)
         if progress.cluster_variables is not None:
             self._sent_variables = progress.cluster_variables
         if self.is_active and self.stored != Stored():
@@ -355,7 +362,8 @@ class ViewChild:
             if self.stored.needs_snapshot:
                 with suppress(Unavailable, SnapshotFailed):
                     await self._node.take_snapshots()
-            await asyncio.sleep(_REPORT_SECONDS)
+            is_lagging = self.lag.measure_curable() > _LAGGING_SECONDS
+            await asyncio.sleep(_LAGGING_REPORT_SECONDS if is_lagging else _REPORT_SECONDS)
             if progress.is_current and self._is_at_rest:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(_IDLE_REPORT_SECONDS):

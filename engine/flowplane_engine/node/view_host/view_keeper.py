@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import os
 import shutil
 import time
@@ -113,6 +114,12 @@ class ViewKeeper:
         node = self._node
         return Election(node.layout, {**node.list_peer_views(), node.layout.node_id: self._describe()})
 
+    def find_lag_seconds(self) -> float:
+        """Return how far the cell's active view is behind, or 0 if slower starts would not help it."""
+        if self.child.is_active:
+            return self.child.lag.measure_curable()
+        return max((report.lag_ms for report in self._node.list_peer_views().values() if report), default=0) / 1000
+
     def wake(self) -> None:
         """Start the view, unless it runs."""
         if not self._is_needed:
@@ -172,6 +179,7 @@ class ViewKeeper:
             has_monitors=False if is_idle else child.stored.has_monitors,
             prepared_cells=self._node.layout.cells if is_idle else child.stored.prepared_cells,
             keeps_connector_jobs=child.connector_default.is_marked,
+            lag_ms=math.ceil(1000 * child.lag.measure_curable()) if child.is_active else 0,
         )
 
     def _check_disk(self) -> None:

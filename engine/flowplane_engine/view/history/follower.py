@@ -40,9 +40,11 @@ logger = logging.getLogger(__name__)
 _READ_BYTES: Final = 128 * 1024
 # A larger transaction costs less for each row, but the view answers nothing while it stores.
 _STORED_BYTES: Final = 512 * 1024
+_STORING_SECONDS: Final = 0.15
+_MIN_STORED_BYTES: Final = 8 * 1024
 # From this load on, the view lets the log grow for a while, unless a client waits.
 _BUSY_EVENTS_PER_SECOND: Final = 400
-_BUSY_ROUND_SECONDS: Final = 0.9
+_BUSY_ROUND_SECONDS: Final = 0.5
 # With less spare space, the view pauses, and leaves the rest to the engine. It resumes at twice as much.
 MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
 # A standby without history copies another view in seconds, while reading a long log under load takes minutes.
@@ -96,6 +98,7 @@ class Follower:
         self._read_events = self._reports = self._reached_reports = 0
         self._client: LogClient | None = None
         self._access: LogAccess | None = None
+        self._transaction_bytes = _READ_BYTES
         self._should_clear = False
         self._is_paused = False
         # Why empty tables lack the log's beginning. None if that is no loss, as after a rebuild that a person wanted.
@@ -199,7 +202,7 @@ class Follower:
                 await self._try_to_reach(progress)
             else:
                 self._verified.clear()
-            if self._read_events > _BUSY_EVENTS_PER_SECOND * max(began_at - before, _BUSY_ROUND_SECONDS / 4):
+            if self._read_events > _BUSY_EVENTS_PER_SECOND * max(began_at - before, _BUSY_ROUND_SECONDS / 2):
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._is_awaited.wait(), began_at + _BUSY_ROUND_SECONDS - time.monotonic())
 
@@ -304,7 +307,9 @@ class Follower:
             copied_bytes = 0
             start = position
             stored = None
-            for message in await self._fetch_many(partition, position, last):
+            messages = await self._fetch_many(partition, position, last)
+            began_at = time.thread_time()
+            for message in messages:
                 if (found := frames.unwrap(message)) is None or found[0] != position + 1:
                     break
                 position += 1
@@ -317,10 +322,18 @@ class Follower:
                         break
             if stored is not None:
                 projection.store_batches(batches, *stored)
+                self._adapt_transactions(sum(map(len, messages)), time.thread_time() - began_at)
             # A replica lags, or the log was truncated since the report. The next one tells.
             if position == start or self._should_clear or self.progress.spare_bytes < MIN_SPARE_BYTES:
                 return False
         return True
+
+    def _adapt_transactions(self, size: int, seconds: float) -> None:
+        """Choose the size of the next transaction by the cost of the last one, because a byte's cost varies widely."""
+        if seconds > _STORING_SECONDS:
+            self._transaction_bytes = max(int(size * _STORING_SECONDS / seconds), _MIN_STORED_BYTES)
+        elif size >= self._transaction_bytes and 2 * seconds < _STORING_SECONDS:
+            self._transaction_bytes = min(2 * self._transaction_bytes, _STORED_BYTES)
 
     async def _verify(self, partition: int, log: LogRange) -> bool:
         """Check once that the log has the last stored record. Return false if it cannot tell yet."""
@@ -391,7 +404,7 @@ class Follower:
         """Return the messages for one transaction."""
         messages: list[bytes] = []
         size = 0
-        while size < _STORED_BYTES and (position := after + len(messages)) < last:
+        while size < self._transaction_bytes and (position := after + len(messages)) < last:
             if not (some := await self._fetch(partition, position + 1, min(last - position, READ_RECORDS))):
                 break
             messages += some
@@ -399,12 +412,15 @@ class Follower:
         return messages
 
     async def _fetch(self, partition: int, position: int, limit: int) -> list[bytes]:
-        return [message for _, message in await self.fetch(stream_name(partition), position, limit)]
+        max_bytes = min(self._transaction_bytes, _READ_BYTES)
+        return [message for _, message in await self.fetch(stream_name(partition), position, limit, max_bytes)]
 
-    async def fetch(self, stream: str, position: int, limit: int) -> list[tuple[int, bytes]]:
+    async def fetch(
+        self, stream: str, position: int, limit: int, max_bytes: int = _READ_BYTES
+    ) -> list[tuple[int, bytes]]:
         """Return a stream's next messages with their positions. Raises `RequestFailed`."""
         try:
-            return await (await self._connect()).read_numbered(stream, position, limit, _READ_BYTES)
+            return await (await self._connect()).read_numbered(stream, position, limit, max_bytes)
         except RequestFailed:
             self._access = None
             raise

@@ -1,0 +1,62 @@
+"""Measures how many seconds a view is behind the logs. `node.partitions.view_lag` measures that in bytes."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.protocol.messages import Stored
+
+# A view that has stored nothing for this long gains nothing from slower starts.
+STUCK_SECONDS: Final = 5.0
+_MIN_SPACING_SECONDS: Final = 0.05
+# The marks get sparser as the lag grows, so that a view which never returns costs little memory.
+_PRECISION: Final = 0.01
+
+
+class HistoryLag:
+    """The age of the oldest record that this node's view has not stored."""
+
+    def __init__(self, read_ends: Callable[[], dict[int, int]]) -> None:
+        """`read_ends` returns the last position of each partition's log."""
+        self._read_ends = read_ends
+        self._marks: deque[tuple[float, dict[int, int]]] = deque()
+        self._positions: dict[int, int] = {}
+        self._is_following = False
+        self._advanced_at = 0.0
+
+    def follow(self, stored: Stored) -> None:
+        """Take a report of the view, or an empty one when its process has ended."""
+        self._is_following = stored.state in ("current", "behind")
+        if stored.positions and stored.positions != self._positions:
+            self._positions = stored.positions
+            self._advanced_at = time.monotonic()
+
+    def measure(self) -> float:
+        """Return the lag in seconds. A record's age counts from the first call after it was written."""
+        now = time.monotonic()
+        marks = self._marks
+        ends = self._read_ends()
+        if self._has_stored(ends):
+            marks.clear()
+            return 0.0
+        while marks and self._has_stored(marks[0][1]):
+            marks.popleft()
+        if not marks or now - marks[-1][0] > max(_MIN_SPACING_SECONDS, _PRECISION * (now - marks[0][0])):
+            marks.append((now, ends))
+        return max(now - marks[0][0], _MIN_SPACING_SECONDS)
+
+    def measure_curable(self) -> float:
+        """Return the lag, or 0 if slower starts would not help: the view is down, stuck, paused or rebuilding."""
+        seconds = self.measure()
+        is_stuck = min(seconds, time.monotonic() - self._advanced_at) > STUCK_SECONDS
+        if is_stuck or not self._is_following:
+            return 0.0
+        return seconds
+
+    def _has_stored(self, ends: dict[int, int]) -> bool:
+        return all(self._positions.get(partition, 0) >= end for partition, end in ends.items())
