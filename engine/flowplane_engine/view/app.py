@@ -28,6 +28,7 @@ from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.node_client.cells import CellViews, SendToCell
 from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.performance.tracker import PerformanceTracker
+from flowplane_engine.view.queries.scans import Scans
 from flowplane_engine.view.sender_keys.keys import SenderKeys
 from flowplane_engine.view.settings.damaged_files import was_set_aside
 from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
@@ -83,6 +84,7 @@ class View:
         self.node = NodeClient(send_command, catch_up)
         node_for_repairs = NodeClient(self._send_for_repair, catch_up)
         self.database = database
+        self.scans = Scans(database)
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
         self.follower = Follower(database, progress, was_damaged=was_set_aside(Path(settings.data, FOLDER)))

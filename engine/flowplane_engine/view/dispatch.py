@@ -6,11 +6,10 @@ import asyncio
 import dataclasses
 import inspect
 import logging
-import sqlite3
 import time
 import types
 import zlib
-from contextlib import contextmanager
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import parse_qs
@@ -23,6 +22,7 @@ from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, Response
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Route
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.spreading import find_only_cell
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure
@@ -34,10 +34,11 @@ from flowplane_engine.view.history.tables.database import is_damage
 from flowplane_engine.view.queries.gaps import PartialResult, with_gaps, with_missing_cells
 from flowplane_engine.view.queries.listing import ListedPage
 from flowplane_engine.view.queries.request import FeatureRequest, not_found
+from flowplane_engine.view.queries.scans import limiting_time
 from flowplane_engine.view.routes import REST_ROUTES, VIEW_TABLE
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Generator, Iterator
+    from collections.abc import Coroutine, Generator
 
     from flowplane_engine.protocol.messages import ClientRequest
     from flowplane_engine.protocol.types import Json
@@ -45,11 +46,8 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# The view reads no log and answers nobody else meanwhile.
-_MAX_SECONDS: Final = 3.0
 # The wait for a silent cell ends this long before a request's deadline. Some merges ask the others once more.
 _MERGE_SECONDS: Final = 2.0
-_STEPS_BETWEEN_CHECKS: Final = 100_000
 # Nodes pass an answer on in one message.
 _MAX_BYTES: Final = 6 * 1024 * 1024
 _TOO_LARGE: Final = "The answer would be too large. Ask for fewer items with limit."
@@ -68,7 +66,7 @@ def _limit_steps(view: View, handler: Coroutine[Any, Any, Any]) -> Generator[Any
     """Limit the time between a handler's waits. During them, the limit would interrupt others who use the file."""
     error: BaseException | None = None
     while True:
-        with _limiting_time(view.database):
+        with limiting_time(view.database):
             try:
                 awaited = handler.send(None) if error is None else handler.throw(error)
             except StopIteration as end:
@@ -86,7 +84,7 @@ async def respond_later(view: View, call: ClientRequest) -> Response:
         if _needs_all_cells(view, call):
             return await _respond_for_all_cells(view, call)
         await view.handover.fetch_shares_for(call)
-        return _describe_result(view, call, await _finish(view, _begin(view, call)))
+        return _describe_result(view, call, await _run(view, call))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
@@ -118,17 +116,28 @@ def _find_route(call: ClientRequest) -> tuple[Route[FeatureRequest[View]], str]:
     return found.route, found.name
 
 
+async def _run(view: View, call: ClientRequest) -> Any:
+    route, name = _find_route(call)
+    if not route.may_scan:
+        return await _finish(view, _begin(view, call))
+    request = _read_request(view, call, name, checks_etag=route.checks_etag)
+    return await request.scan(partial(_call_handler, route))
+
+
+def _call_handler(route: Route[FeatureRequest[View]], request: FeatureRequest[View]) -> Any:
+    if route.dialect is Dialect.VIEW:
+        return route.run(request, is_part=request.is_part)
+    return route.choose_handler(is_part=request.is_part)(request)
+
+
 def _begin(view: View, call: ClientRequest) -> Any:
     route, name = _find_route(call)
     request = _read_request(view, call, name, checks_etag=route.checks_etag)
-    if call.rest_route:
-        with _limiting_time(view.database):
-            return route.choose_handler(is_part=request.is_part)(request)
     databases = [view.database]
-    if view.events.exists:
+    if not call.rest_route and view.events.exists:
         databases.append(view.events.database)
-    with _limiting_time(*databases):
-        return route.run(request, is_part=request.is_part)
+    with limiting_time(*databases):
+        return _call_handler(route, request)
 
 
 async def _finish(view: View, result: Any) -> Any:
@@ -252,21 +261,3 @@ def _refuse_route(call: ClientRequest) -> Refused:
     path = call.target.partition("?")[0]
     names = sorted({route.path.split("/")[0] for route in VIEW_TABLE.routes})
     return not_found(f"The view has no {path[:200]!r}. It has: {', '.join(names)}.")
-
-
-@contextmanager
-def _limiting_time(*databases: sqlite3.Connection) -> Iterator[None]:
-    # Its own CPU time, so that a busy machine makes an answer slow, but not impossible.
-    deadline = time.process_time() + _MAX_SECONDS
-    for database in databases:
-        database.set_progress_handler(lambda: time.process_time() > deadline, _STEPS_BETWEEN_CHECKS)
-    try:
-        yield
-    except sqlite3.OperationalError as error:
-        if error.sqlite_errorcode != sqlite3.SQLITE_INTERRUPT:
-            raise
-        detail = f"The search takes more than {_MAX_SECONDS:.0f} s. Narrow it down, such as by process, state or time."
-        raise Refused(detail, HTTPStatus.UNPROCESSABLE_ENTITY, "TOO_BROAD") from None
-    finally:
-        for database in databases:
-            database.set_progress_handler(None, 0)

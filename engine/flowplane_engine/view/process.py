@@ -61,7 +61,7 @@ _UNCONFIRMED: Final = "The engine has not confirmed the request, which may have 
 
 
 class ViewProcess:
-    """Everything runs in one thread, on one connection to the file."""
+    """Everything but the scans (`view.queries.scans`) runs in one thread, on one connection to the file."""
 
     def __init__(self, settings: messages.ViewSettings) -> None:
         self._settings = settings

@@ -155,6 +155,8 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
         is_strict: a read below /view/v1 fails while a cell is missing, as changes and the other dialects do.
         changes_all_cells: the handler changes a setting that all cells copy, and succeeds only when they have it.
         reveals_secret: no later response has that secret, so the change does not begin while a cell is missing.
+        may_scan: the handler only reads `request.database` and awaits nothing. If it overruns its turn, it runs again
+            in another thread.
         own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
         checks_etag: the handler honours `If-Match`.
         proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
@@ -168,6 +170,7 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     is_strict: bool = False
     changes_all_cells: bool = False
     reveals_secret: bool = False
+    may_scan: bool = False
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK

@@ -178,11 +178,11 @@ class InboundHooks:
         async with self._working:
             if request is not None and _find_seconds_left(request) <= 0:
                 raise TimeoutError
-            began_at = time.process_time()
+            began_at = time.thread_time()
             try:
                 yield
             finally:
-                seconds = time.process_time() - began_at
+                seconds = time.thread_time() - began_at
                 await asyncio.sleep(seconds if seconds > _CHEAP_SECONDS else 0)
 
     async def _correlate(self, request: InboundRequest, plan: _Plan) -> Json:

@@ -69,7 +69,7 @@ class CaseStalls:
     def find(self, monitor: Monitor, now: int) -> dict[int, Stall]:
         """Return the stalls by the numbers of their activities."""
         if not 0 <= now - self._found_at < self._rest_ms:
-            started_at = time.process_time()
+            started_at = time.thread_time()
             self.forget()
             self._stalls = self._search(monitor, now)
             self._found_at = now

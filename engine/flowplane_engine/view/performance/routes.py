@@ -183,9 +183,9 @@ def set_performance_settings(request: _Request, body: schemas.PerformanceChoice)
 
 
 def _catch_up(request: _Request) -> None:
-    deadline = time.process_time() + _SUMMING_SECONDS
+    deadline = time.thread_time() + _SUMMING_SECONDS
     for _ in request.view.performance.catch_up():
-        if time.process_time() >= deadline:
+        if time.thread_time() >= deadline:
             return
 
 

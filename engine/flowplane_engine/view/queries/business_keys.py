@@ -79,7 +79,7 @@ def select_by_business_key(request: ViewRequest, key: str) -> tuple[str, list[An
     queries = ["SELECT instance FROM business_ids WHERE id = ?"]
     values = list[Any]([key])
     processes: dict[str, list[str]] = {}
-    for chosen in request.view.key_variables.values():
+    for chosen in list(request.view.key_variables.values()):
         processes.setdefault(chosen.variable, []).append(chosen.id)
     # JSON may escape any other character.
     hint = max(re.findall("[A-Za-z0-9-]+", key), key=len, default="")

@@ -98,14 +98,14 @@ async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     return detail
 
 
-@route("GET", "instances/{instance_key}/timeline")
+@route("GET", "instances/{instance_key}/timeline", may_scan=True)
 def list_timeline(request: ViewRequest, query: PageQuery) -> Page[schemas.Element]:
     """List an instance's elements."""
     find_instance(request)
     return _read_timeline(request, query)
 
 
-@route("GET", "instances/{instance_key}/variables", needs=Scope.READ_VARIABLES)
+@route("GET", "instances/{instance_key}/variables", may_scan=True, needs=Scope.READ_VARIABLES)
 def list_variables(request: ViewRequest, query: InstanceVariableQuery) -> Page[schemas.Variable]:
     """List an instance's variables."""
     find_instance(request)

@@ -45,7 +45,7 @@ _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](may_scan=True)
 
 
 def select_instances(
@@ -64,7 +64,7 @@ def select_instances(
     listing.filter_time("started_at", wanted.started_after, wanted.started_before)
     if len(any_of) > 1 and "active" in states and "active" not in any_of:
         if "stuck" in any_of:
-            stuck, stalls = request.view.stalls.select_instances(request.now)
+            stuck, stalls = request.run_in_turn(lambda own: own.view.stalls.select_instances(own.now))
         else:
             stuck = ""
             stalls = []
@@ -122,7 +122,9 @@ def _list_subsets(
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
         subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
     if wanted.stall or any_of == {"stuck"}:
-        stuck = request.view.stalls.select_instances(request.now, wanted.stall, include_callers=include_callers)
+        stuck = request.run_in_turn(
+            lambda own: own.view.stalls.select_instances(own.now, wanted.stall, include_callers=include_callers)
+        )
         subsets.append((*stuck, ""))
     if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
         owners = f"SELECT instance FROM incidents WHERE {incidents[0]}"
@@ -181,14 +183,21 @@ def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) ->
         request.require(Scope.READ_VARIABLES)
     with refusing_invalid():
         paths = list(map(clean_path, query.column))
-    page = _read_page(request, query)
+    if query.stall:
+        page = request.run_in_turn(lambda own: _read_page(own, query))
+    else:
+        page = _read_page(request, query)
     for item in page["items"]:
         show_identity(request, item)
         if paths:
             item["columns"] = [read_column(request.database, int(item["key"]), path) for path in paths]
-        is_active = item["state"] == "active"
-        if is_active:
+    request.run_in_turn(lambda own: _add_tokens(own, page["items"]))
+    return page
+
+
+def _add_tokens(request: ViewRequest, items: list[schemas.Instance]) -> None:
+    for item in items:
+        if item["state"] == "active":
             item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW)
         else:
             item["tokens"] = []
-    return page

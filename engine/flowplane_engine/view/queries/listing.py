@@ -88,6 +88,13 @@ class Listing:
             steps = "SELECT id FROM steps WHERE ? IN ('', process_id) AND ? IN ('', element_id)"
             self.require(f"{step} IN ({steps})", process_id, element_id)
 
+    def begin_with(self, database: sqlite3.Connection, keys: str, *values: Any) -> None:
+        """Read only the rows whose keys a query selects, if they are few. The conditions must imply that query."""
+        found = [key for (key,) in database.execute(f"{keys} LIMIT {MAX_TOTAL}", values)]
+        if len(found) < MAX_TOTAL:
+            self.table = f"{self.table.split()[0]} NOT INDEXED"
+            self.require("key IN (SELECT value FROM json_each(?))", str(found))
+
     def find(self, database: sqlite3.Connection, page: PageQuery, limit: int) -> list[tuple[int, int]]:
         """Return the positions of the rows after a page's cursor. The second number of each is unique."""
         is_descending = self._descends(page)

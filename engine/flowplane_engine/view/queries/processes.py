@@ -66,7 +66,7 @@ WHERE s.process_id = ?1 AND s.element_id = ?1 AND slot >= ?2"""
 # An open page asks every few seconds.
 _find_warnings = lru_cache(maxsize=4)(find_warnings)
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](may_scan=True)
 cell_route = make_cell_router()
 
 
@@ -127,7 +127,7 @@ def _sort_by_activity(processes: list[LatestVersion]) -> list[LatestVersion]:
     return sorted(processes, key=lambda it: (it["active_at"], it["deployed_at"]), reverse=True)
 
 
-@cell_route("POST", _FIGURES_PATH)
+@cell_route("POST", _FIGURES_PATH, may_scan=True)
 def share_figures(request: ViewRequest) -> list[_Figures]:
     """Give another cell the figures of some processes."""
     now, process_ids = msgspec.json.decode(request.body, type=tuple[int, list[str]])

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, Generic, Protocol, Self, TypeAlias, TypeVar
 
 import msgspec
 
@@ -19,13 +19,14 @@ from flowplane_engine.protocol.types import Json
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from flowplane_engine.protocol.key_variables import KeyVariable
     from flowplane_engine.protocol.messages import ClientRequest, ViewSettings
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
+    from flowplane_engine.view.queries.scans import Scans
     from flowplane_engine.view.stalls.all_cells import ClusterStalls
     from flowplane_engine.view.stalls.finder import StallFinder
     from flowplane_engine.view.stalls.stall import Stall
@@ -64,6 +65,7 @@ class ReadSide(Protocol):
     """What every route may use of the view. A feature's routes extend this by their own parts."""
 
     database: sqlite3.Connection
+    scans: Scans
     settings: ViewSettings
     follower: Follower
     node: NodeClient
@@ -79,6 +81,7 @@ class ReadSide(Protocol):
         """Return what is stuck in this cell, also outside of instances."""
 
 
+_Result = TypeVar("_Result")
 _View_co = TypeVar("_View_co", bound=ReadSide, covariant=True)
 
 
@@ -92,6 +95,7 @@ class FeatureRequest(Request, Generic[_View_co]):
         merged_at: the time of the view that merges the parts, or 0.
         missing_cells: for `merge`, the cells that have not answered.
         call: the request as it has arrived, with which a merge can ask a cell again.
+        reader: the connection to use in place of the view's own.
     """
 
     view: _View_co
@@ -103,6 +107,7 @@ class FeatureRequest(Request, Generic[_View_co]):
     merged_at: int = 0
     missing_cells: tuple[int, ...] = ()
     call: ClientRequest | None = None
+    reader: sqlite3.Connection | None = None
 
     @property
     def common_now(self) -> int:
@@ -112,7 +117,17 @@ class FeatureRequest(Request, Generic[_View_co]):
     @property
     def database(self) -> sqlite3.Connection:
         """The view's file."""
-        return self.view.database
+        return self.reader or self.view.database
+
+    async def scan(self, read: Callable[[Self], _Result]) -> _Result:
+        """Run a function that only reads `database`, in another thread if it overruns its turn. Raises `Refused`."""
+        return await self.view.scans.run(lambda reader: read(replace(self, reader=reader)))
+
+    def run_in_turn(self, read: Callable[[Self], _Result]) -> _Result:
+        """Run the part of a scan that needs the view's own thread, as the stalls and their temporary tables do."""
+        if self.database is self.view.database:
+            return read(self)
+        return self.view.scans.call_back(lambda reader: read(replace(self, reader=reader)))
 
     def read_change(self, kind: type[msgspec.Struct]) -> Json:
         """Return the members that the body has. `kind` is from `make_change`. Raises `Refused`."""

@@ -101,7 +101,7 @@ def _merge_names(_request: ViewRequest, parts: list[VariableNames]) -> VariableN
     return {"items": sort_paths(name for part in parts for name in part["items"])[:_MAX_NAMES]}
 
 
-@route("GET", "variable-names", needs=Scope.READ_VARIABLES, merge=_merge_names)
+@route("GET", "variable-names", may_scan=True, needs=Scope.READ_VARIABLES, merge=_merge_names)
 def list_variable_names(request: ViewRequest, query: VariableNameQuery) -> VariableNames:
     """List the names of the latest instances' variables."""
     database = request.database
@@ -143,7 +143,7 @@ def _list_spellings(value: str) -> list[str]:
     return list(dict.fromkeys((value, value.upper(), value.lower(), value.title())))
 
 
-@route("GET", "value-matches", needs=Scope.READ_VARIABLES, merge=_merge_matches)
+@route("GET", "value-matches", may_scan=True, needs=Scope.READ_VARIABLES, merge=_merge_matches)
 def list_value_matches(request: ViewRequest, query: ValueQuery) -> ValueMatches:
     """Find instances by their business key, or by the value of any variable."""
     found: dict[str, ValueMatch] = {}

@@ -47,6 +47,9 @@ FROM waits w {JOIN_PLACE.format(step="w.step")} LEFT JOIN elements e ON e.key = 
 _JOB: Final = _WAIT.format(f"w.name AS type, w.state, w.retries, w.due AS due_at, {ATTEMPTS}")
 _OF_JOB: Final = f"""(
 SELECT {ATTEMPTS} FROM waits w JOIN elements e ON e.key = w.owner {JOIN_LISTENER} WHERE w.key = waits.key)"""
+_OF_INSTANCE: Final = "SELECT w.key FROM elements e CROSS JOIN waits w ON w.owner = e.key WHERE e.instance = ?"
+_WITH_NAME: Final = "SELECT key FROM waits WHERE kind = ? AND name = ?"
+_WITH_CORRELATION_KEY: Final = "SELECT key FROM subscriptions WHERE correlation_key = ?"
 _TIMER: Final = _WAIT.format("w.due AS due_at, nullif(w.name, '') AS cycle")
 _SUBSCRIPTION: Final = _WAIT.format("w.kind, w.name, w.correlation_key")
 _MESSAGE: Final = (
@@ -56,12 +59,14 @@ _WORKERS: Final = f"""
 SELECT name, seen_at, seen_at >= ? AS is_connected FROM workers WHERE job_type = ?
 ORDER BY seen_at DESC LIMIT {_MAX_WORKERS}"""
 
-route = Router[ViewRequest]()
+route = Router[ViewRequest](may_scan=True)
 
 
 def _read(request: ViewRequest, listing: Listing, wanted: parameters.PlaceQuery, query: str) -> Page[Any]:
     listing.filter_place("step", wanted.process, wanted.element)
     listing.filter("owner IN (SELECT key FROM elements WHERE instance = ?)", wanted.instance)
+    if wanted.instance is not None:
+        listing.begin_with(request.database, _OF_INSTANCE, wanted.instance)
     page = listing.read(request.database, wanted, query)
     show_business_keys(request, page["items"])
     return page
@@ -89,6 +94,8 @@ def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.
     """List open jobs."""
     listing = Listing("waits", ("key", "key"), conditions=["kind = 'job'"])
     listing.filter("name = ?", query.type)
+    if query.type:
+        listing.begin_with(request.database, _WITH_NAME, "job", query.type)
     if query.user_tasks:
         listing.require("name NOT IN (?, ?)", NATIVE_USER_TASK_TYPE, USER_TASK_TYPE)
     listing.filter_any("state", query.state)
@@ -116,6 +123,10 @@ def list_subscriptions(request: ViewRequest, query: parameters.SubscriptionQuery
     listing.require("kind = ?", query.kind)
     listing.filter("name = ?", query.name)
     listing.filter("correlation_key = ?", query.correlation_key)
+    if query.name:
+        listing.begin_with(request.database, _WITH_NAME, query.kind, query.name)
+    if query.correlation_key:
+        listing.begin_with(request.database, _WITH_CORRELATION_KEY, query.correlation_key)
     return _read(request, listing, query, _SUBSCRIPTION)
 
 

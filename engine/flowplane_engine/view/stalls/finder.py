@@ -60,7 +60,7 @@ class StallFinder:
         database = self._database
         lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
         if not 0 <= now - self._found_at < lifetime:
-            started_at = time.process_time()
+            started_at = time.thread_time()
             explained = [stall for rule in RULES for stall in rule(database, now)]
             explained += find_missing_workers(self.shared, now, self._baselines, runs_connectors=self.runs_connectors())
             stalls = [
@@ -141,5 +141,5 @@ class StallFinder:
 
 def measure_rest(started_at: float) -> float:
     """Return for how many ms to use the result of a search that began at this CPU time. A cheap one needs no rest."""
-    cost_ms = (time.process_time() - started_at) * 1000
+    cost_ms = (time.thread_time() - started_at) * 1000
     return cost_ms * _REST if cost_ms > _COSTLY_MS else 0.0

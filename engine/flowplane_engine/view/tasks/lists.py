@@ -127,7 +127,7 @@ async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
         paths = list(map(clean_path, query.column))
     listing = open_list(request, query.list, order)
     _add_filters(request, listing, query)
-    page = listing.read(request.database, query, _ITEM)
+    page = await request.scan(lambda scanning: listing.read(scanning.database, query, _ITEM))
     convert_items(page, lambda row: _describe(request, row, caller))
     if paths:
         variables = TaskVariables(request)

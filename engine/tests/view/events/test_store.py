@@ -8,7 +8,6 @@ from contextlib import closing
 
 import pytest
 from flowplane_engine.protocol.messages import EVENTS_FILE, ViewSettings
-from flowplane_engine.view import dispatch as service
 from flowplane_engine.view.events.file import EventsDamaged
 from flowplane_engine.view.events.retention import delete_events, share_disk
 from flowplane_engine.view.history.tables.database import transaction
@@ -104,8 +103,8 @@ def test_a_page_of_large_events_ends_early(scenario):
 
 def test_the_time_limit_of_questions_covers_the_events(scenario, monkeypatch):
     add(scenario, [event(number) for number in range(100)])
-    monkeypatch.setattr(service, "_MAX_SECONDS", -1)
-    monkeypatch.setattr(service, "_STEPS_BETWEEN_CHECKS", 100)
+    monkeypatch.setattr("flowplane_engine.view.queries.scans._MAX_SECONDS", -1)
+    monkeypatch.setattr("flowplane_engine.view.queries.scans._STEPS_BETWEEN_CHECKS", 100)
     assert scenario.request("events", subject="none").title == "TOO_BROAD"
     assert add(scenario, [event(number) for number in range(200)]) == (100, 100)
 

@@ -80,7 +80,7 @@ def test_filters_find_every_caller(shop, monkeypatch, few):
 
 def test_a_filter_does_not_follow_the_calls_of_healthy_instances(shop, monkeypatch):
     monkeypatch.setattr(instances, "_FEW", 1)
-    monkeypatch.setattr(dispatch, "_limiting_time", lambda *_: nullcontext())
+    monkeypatch.setattr(dispatch, "limiting_time", lambda *_: nullcontext())
     monkeypatch.setattr(finder.StallFinder, "find", lambda *_: [])
 
     def count_instructions():

@@ -223,8 +223,8 @@ def test_bad_questions_are_refused(shop, path, parameters, status, text):
 
 def test_a_search_that_takes_too_long_is_ended(shop, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr("flowplane_engine.view.dispatch._MAX_SECONDS", -1)
-        patch.setattr("flowplane_engine.view.dispatch._STEPS_BETWEEN_CHECKS", 1)
+        patch.setattr("flowplane_engine.view.queries.scans._MAX_SECONDS", -1)
+        patch.setattr("flowplane_engine.view.queries.scans._STEPS_BETWEEN_CHECKS", 1)
         assert shop.request("instances").title == "TOO_BROAD"
     assert shop.keys()
 

@@ -151,7 +151,7 @@ def list_common_searches(many):
 def test_a_page_takes_fewer_steps_than_one_look_at_each_instance(many, monkeypatch):
     searches, costly, steps = list(list_common_searches(many)), [], []
     monkeypatch.setattr(pages, "MAX_ROWS", 10)
-    monkeypatch.setattr("flowplane_engine.view.dispatch._limiting_time", lambda _: nullcontext())
+    monkeypatch.setattr("flowplane_engine.view.dispatch.limiting_time", lambda _: nullcontext())
     many.database.set_progress_handler(lambda: steps.append(1), 1)
     for resource, body in searches:
         steps.clear()

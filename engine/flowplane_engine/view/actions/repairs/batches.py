@@ -241,6 +241,7 @@ route.add(
     "POST",
     "/batch-operations/search",
     partial(search, BATCHES),
+    may_scan=True,
     scopes=(Scope.READ_INSTANCES, Scope.WRITE),
     forwarding=SEARCH,
 )
@@ -249,6 +250,7 @@ route.add(
     "POST",
     "/batch-operation-items/search",
     partial(search, BATCH_ITEMS),
+    may_scan=True,
     scopes=(Scope.READ_INSTANCES, Scope.WRITE),
     forwarding=SEARCH,
     **IN_ALL_CELLS,

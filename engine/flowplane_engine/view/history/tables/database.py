@@ -5,8 +5,10 @@ The tables are defined as release 1.6.0 has them. Every change belongs in `migra
 
 from __future__ import annotations
 
+import shutil
 import sqlite3
 from contextlib import contextmanager
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
@@ -19,7 +21,6 @@ from flowplane_engine.view.history.tables.values import compact_json
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
 # Every column has a type. Without one, SQLite uses no index to compare it with a key.
 _TABLES: Final = {
@@ -122,6 +123,17 @@ def connect(file: Path | str) -> sqlite3.Connection:
     """Return a connection with the view's settings and SQL functions. `open_database` also creates the tables."""
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
+    return _add_functions(database)
+
+
+def connect_reader(file: str) -> sqlite3.Connection:
+    """Return a further connection that can only read. It lacks the temporary tables of the view's own."""
+    database = sqlite3.connect(f"{Path(file).as_uri()}?mode=ro", isolation_level=None, uri=True)
+    database.execute("PRAGMA temp_store = MEMORY")
+    return _add_functions(database)
+
+
+def _add_functions(database: sqlite3.Connection) -> sqlite3.Connection:
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
     database.create_function("compact_json", 1, compact_json, deterministic=True)
     database.create_function("hash_key", -1, hash_key, deterministic=True)
@@ -139,9 +151,23 @@ def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connecti
     if stored is None or origin not in (None, stored):
         clear_tables(database)
         write_origin(database, origin or "")
-    with transaction(database):
-        migrate(database)
+    folder = Path(file).parent
+    has_room = shutil.disk_usage(folder).free > measure_bytes(database)[0] // 2
+    with _sorting_on_disk(database, folder), transaction(database):
+        migrate(database, has_room=has_room)
     return database
+
+
+@contextmanager
+def _sorting_on_disk(database: sqlite3.Connection, folder: Path) -> Iterator[None]:
+    """The rows of a new index may not fit into memory. Each change of these settings drops the temporary tables."""
+    quoted = str(folder).replace("'", "''")
+    database.executescript(f"PRAGMA temp_store = FILE; PRAGMA temp_store_directory = '{quoted}';")
+    try:
+        yield
+    finally:
+        database.execute("PRAGMA temp_store_directory = ''")
+    database.executescript(_SETTINGS)
 
 
 def read_origin(database: sqlite3.Connection) -> str | None:

@@ -100,9 +100,9 @@ class _Comparison:
 
     def _align_variants(self) -> list[_Finding]:
         findings = []
-        deadline = time.process_time() + _MAX_SECONDS
+        deadline = time.thread_time() + _MAX_SECONDS
         for variant in self._cases.variants:
-            if time.process_time() > deadline:
+            if time.thread_time() > deadline:
                 break
             with suppress(TooManyStates):
                 findings.append(self._align(self._leave_out_partial(variant)))

@@ -7,7 +7,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
-from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
 from flowplane_engine.view.queries.camunda7.filters import (
@@ -29,11 +28,10 @@ from flowplane_engine.view.queries.camunda7.members import (
     filter_by,
     in_process_variables,
     locate,
-    pick,
     sort_by,
 )
-from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings, any_of
-from flowplane_engine.view.queries.searches.places import of_step
+from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings
+from flowplane_engine.view.queries.searches.places import in_element, of_definition, of_step
 from flowplane_engine.view.queries.searches.resource import column
 
 if TYPE_CHECKING:
@@ -41,27 +39,28 @@ if TYPE_CHECKING:
 
 # Camunda 7 keeps the pause after a failure as a lock.
 _IS_LOCKED: Final = "w.state IN ('activated', 'retrying')"
-_PLACE: Final = locate("w.step", "e.instance", "w.owner")
-_BY_VARIABLES: Final = of_variables(in_process_variables("e.instance"))
+_PLACE: Final = locate("w.step", "q.instance", "w.owner") | {"executionId": in_element("w.owner", "q.instance", ID)}
+_BY_VARIABLES: Final = of_variables(in_process_variables("q.instance"))
 _TASK: Final = {
-    "id": column("w.key", ID),
-    "topicName": column("w.name", share=0.01),
+    "id": column("q.key", ID, is_required=True),
+    "topicName": column("q.name", share=0.01),
     "workerId": column("iif(w.state = 'ready', NULL, coalesce(j.worker, e.worker))"),
     "lockExpirationTime": column("w.due", MOMENT),
-    "createTime": column("coalesce(j.created_at, e.started_at)", MOMENT),
+    "createTime": column("q.created_at", MOMENT, is_required=True),
     "retries": column("iif(j.state != 'CREATED', w.retries, NULL)", NUMBER),
     "errorMessage": column("j.message"),
-    "priority": column("coalesce((SELECT priority FROM job_priorities WHERE job = w.key), 0)", NUMBER),
+    "priority": column("q.priority", NUMBER, is_required=True),
     **_PLACE,
     "activityInstanceId": column(activity_instance_of("w.owner")),
     "processDefinitionVersionTag": of_step("dd.version_tag", "w.step"),
-    "businessKey": business_key_of("e.instance"),
+    "businessKey": business_key_of("q.instance"),
 }
 _TASKS: Final = Listing(
     "external task",
-    "waits w JOIN elements e ON e.key = w.owner LEFT JOIN jobs j ON j.key = w.key",
-    f"likelihood(w.kind = 'job', 0.9) AND w.name != '{NATIVE_USER_TASK_TYPE}'",
-    "e.started_at, w.key",
+    """open_jobs q CROSS JOIN waits w ON w.key = q.key CROSS JOIN elements e ON e.key = w.owner
+        LEFT JOIN jobs j ON j.key = w.key""",
+    "1",
+    "q.started_at, q.key",
     _TASK,
     constants={"suspended": False, "tenantId": None},
     filters={
@@ -89,28 +88,69 @@ def _has_any_variable(variables: Json, values: Bindings) -> str:
     if len(variables) > MAX_CONDITIONS:
         raise ValueError(f"at most {MAX_CONDITIONS} variables")
     conditions = [{"name": name, "operator": "eq", "value": value} for name, value in variables.items()]
-    return any_of(_BY_VARIABLES([condition], values) for condition in conditions)
+    return values.join_alternatives(_BY_VARIABLES([condition], values) for condition in conditions)
 
 
 _OUTSIDE_OF: Final = """NOT EXISTS (SELECT 1 FROM instances i CROSS JOIN instances r ON r.key IN (i.key, i.root)
-    WHERE i.key = e.instance AND {})"""
-_CANDIDATES: Final = replace(
-    _TASKS,
-    where=f"{_TASKS.where} AND w.state = 'ready'",
-    members={
-        "key": column("w.key", NUMBER),
+    WHERE i.key = q.instance AND {})"""
+_BY_DEFINITION: Final = filter_by(
+    {
+        "processDefinitionId": column("q.definition", ID),
+        "processDefinitionKey": of_definition("d.process_id", "q.definition"),
+        "processDefinitionVersionTag": of_definition("dd.version_tag", "q.definition"),
+    }
+)
+# This jumps through the index from one definition to the next.
+_WITH_READY_JOBS: Final = """q.definition IN (WITH RECURSIVE used (key) AS (SELECT 0 UNION ALL SELECT (
+    SELECT min(definition) FROM open_jobs WHERE is_ready AND name = {} AND definition > used.key
+) FROM used WHERE key NOT NULL) SELECT key FROM used
+WHERE NOT EXISTS (SELECT 1 FROM definitions d WHERE d.key = used.key AND +d.process_id IN {}))"""
+
+
+def _has_ready_jobs(query: Json, values: Bindings) -> str:
+    return _WITH_READY_JOBS.format(values.add(query["topicName"]), values.add_all(query["notPaused"]))
+
+
+def _choose_queues(candidates: Listing, query: Json) -> Listing:
+    """Each definition has its own queue in the indexes. With their list, SQLite reads only the first jobs of each."""
+    if "businessKey" in query:
+        return replace(candidates, source=candidates.source_of_few)
+    if query.keys().isdisjoint(_BY_DEFINITION):
+        query["queuesOf"] = dict(query)
+    orders = [(order["sortBy"], order["sortOrder"]) for order in query["sorting"]]
+    if orders[0][0] == "createTime":
+        index = "ready_jobs_by_time"
+    elif ("createTime", "desc") in orders:
+        index = "newest_urgent_jobs"
+    else:
+        index = "oldest_urgent_jobs"
+    return replace(candidates, source=f"open_jobs q INDEXED BY {index}")
+
+
+_CANDIDATES: Final = Listing(
+    "external task",
+    "open_jobs q",
+    "q.is_ready",
+    "q.created_at, q.key",
+    {
+        "key": column("q.key", NUMBER),
         "priority": _TASK["priority"],
-        "createTime": column(_TASK["createTime"].sql, NUMBER),
+        "createTime": column("q.created_at", NUMBER, is_required=True),
     },
     constants={},
     sorts=sort_by("priority", "createTime"),
     filters={
-        **_TASKS.filters,
-        **filter_by(pick(_TASK, "businessKey", "processDefinitionVersionTag")),
+        "topicName": equal(column("q.name", share=0.5)),
+        **_BY_DEFINITION,
+        "queuesOf": _has_ready_jobs,
+        "businessKey": equal(_TASK["businessKey"]),
         "anyProcessVariable": _has_any_variable,
-        "partitionIn": among(column(f"(w.key >> {PARTITION_SHIFT})", NUMBER)),
+        "partitionIn": among(column(f"(q.key >> {PARTITION_SHIFT})", NUMBER)),
         "notPaused": inside(_OUTSIDE_OF, among(column("+r.process_id"))),
     },
+    narrow=_choose_queues,
+    source_of_few="open_jobs q INDEXED BY open_jobs_by_instance",
+    ties_follow=True,
 )
 
 route = make_router()

@@ -12,7 +12,15 @@ import msgspec
 
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
 from flowplane_engine.protocol.searches.operators import read_text
-from flowplane_engine.view.queries.searches.operators import TEXT, Bindings, FieldFilter, all_of, compare
+from flowplane_engine.view.queries.searches.operators import (
+    TEXT,
+    Bindings,
+    FieldFilter,
+    Related,
+    all_of,
+    compare,
+    surround,
+)
 from flowplane_engine.view.queries.searches.variables import STORED_TEXT, by_variables
 
 if TYPE_CHECKING:
@@ -92,9 +100,14 @@ def only(sql: str) -> FieldFilter:
     return lambda given, _: sql if read_flag(given) else "1"
 
 
-def inside(within: str, test: FieldFilter) -> FieldFilter:
+def only_with(related: Related) -> FieldFilter:
+    """Like `only`, for the rows that have any related row."""
+    return lambda given, values: related.write("1", values) if read_flag(given) else "1"
+
+
+def inside(within: str | Related, test: FieldFilter) -> FieldFilter:
     """Return a filter that must hold for a row of another table. `within` has `{}` for it."""
-    return lambda given, values: within.format(test(given, values))
+    return lambda given, values: surround(within, test(given, values), values)
 
 
 def never_true(given: object, _values: Bindings) -> str:
@@ -104,7 +117,7 @@ def never_true(given: object, _values: Bindings) -> str:
     return "1"
 
 
-def of_variables(within: str) -> FieldFilter:
+def of_variables(within: str | Related) -> FieldFilter:
     """Return the filter for conditions on variables. `within` reads `variables v`, and has `{}` for a condition."""
 
     def compile_all(given: Any, values: Bindings) -> str:
@@ -124,7 +137,7 @@ def _read_expression(text: str) -> dict[str, str]:
     return found.groupdict()
 
 
-def _compile_condition(within: str, condition: Any, values: Bindings) -> str:
+def _compile_condition(within: str | Related, condition: Any, values: Bindings) -> str:
     if not isinstance(condition, dict) or isinstance(condition.get("value"), list | dict):
         raise ValueError(_CONDITIONS)
     name = read_text(condition.get("name"))
@@ -141,7 +154,7 @@ def _compile_condition(within: str, condition: Any, values: Bindings) -> str:
         test = f"{_NUMBER_VALUE} {_ORDERS[operator]} CAST({values.add(str(value))} AS NUMERIC)"
     else:
         raise ValueError(_CONDITIONS)
-    return within.format(f"v.name = {values.add(name)} AND {test}")
+    return surround(within, f"v.name = {values.add(name)} AND {test}", values)
 
 
 ALL: Final = only("1")

@@ -17,7 +17,7 @@ _INCIDENT: Final = {
     "id": _ID,
     **pick(_PLACE, "processDefinitionId", "processInstanceId", "executionId", "activityId"),
     "failedActivityId": _PLACE["activityId"],
-    "incidentTimestamp": column("n.raised_at", MOMENT),
+    "incidentTimestamp": column("n.raised_at", MOMENT, is_required=True),
     "incidentType": column("iif(j.job, 'failedExternalTask', 'failedJob')"),
     "incidentMessage": column("n.message"),
     "configuration": column("coalesce(j.job, n.key)", ID),
@@ -55,12 +55,13 @@ _JOB: Final = {
     "exceptionMessage": column("x.message"),
     "failedActivityId": column(f"iif(x.is_timer, NULL, {_JOB_PLACE['activityId'].sql})"),
 }
+_TIMERS: Final = """SELECT key, owner, instance, step, since, due, NULL AS message, 1 AS is_timer FROM waits
+    WHERE +kind = 'timer' AND kind != 'job' AND due"""
+_FAILURES: Final = f"""SELECT n.key, owner, n.instance, step, raised_at AS since, NULL AS due, message, 0 AS is_timer
+    FROM {_INCIDENTS.source} WHERE {_INCIDENTS.where} AND j.job IS NULL"""
 _JOBS: Final = Listing(
     "job",
-    f"""(SELECT key, owner, instance, step, since, due, NULL AS message, 1 AS is_timer FROM waits
-            WHERE kind = 'timer' AND due
-        UNION ALL SELECT n.key, owner, n.instance, step, raised_at, NULL, message, 0 FROM {_INCIDENTS.source}
-            WHERE {_INCIDENTS.where} AND j.job IS NULL) x""",
+    f"({_TIMERS} UNION ALL {_FAILURES}) x",
     "1",
     "x.since, x.key",
     _JOB,
@@ -86,6 +87,8 @@ _JOBS: Final = Listing(
         jobRetries="retries",
         jobDueDate="dueDate",
     ),
+    indexed_times=("x.since",),
+    parts=(f"({_TIMERS}) x", f"({_FAILURES}) x"),
 )
 
 route = make_router()

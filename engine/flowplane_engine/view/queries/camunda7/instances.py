@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from flowplane_engine.protocol.types import Json
 from flowplane_engine.view.queries.camunda7.filters import (
     ALL,
     COMMON,
@@ -15,6 +17,7 @@ from flowplane_engine.view.queries.camunda7.filters import (
     like,
     of_variables,
     only,
+    only_with,
     with_operator,
 )
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, get_item, make_router
@@ -31,18 +34,18 @@ from flowplane_engine.view.queries.camunda7.members import (
     sort_by,
 )
 from flowplane_engine.view.queries.camunda7.models import name_activity_types
-from flowplane_engine.view.queries.searches.instances import ELEMENT_STATES, ELEMENTS, INSTANCES
-from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings, FieldFilter
-from flowplane_engine.view.queries.searches.places import of_definition, of_step
+from flowplane_engine.view.queries.searches.instances import ELEMENT_STATES, ELEMENTS, INSTANCES, OPEN_INCIDENTS
+from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings, FieldFilter, Related
+from flowplane_engine.view.queries.searches.places import has_root, of_definition, of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, choice, column, flag, lookup
 
 _RUNS: Final = "likelihood(i.state = 'active', 0.1)"
-_ID: Final = column("i.key", ID)
+_ID: Final = column("i.key", ID, is_required=True)
 _DEFINITION: Final = shown_as(column("i.definition", ID, share=0.05), of_definition(DEFINITION_ID, "i.definition").sql)
 _PROCESS: Final = column("i.process_id", share=0.1)
 _BUSINESS_KEY: Final = business_key_of("i.key")
 _PARENT: Final = lookup("c.instance", ID, "elements c", "c.key", "i.caller")
-_ROOT: Final = column("coalesce(i.root, i.key)", ID)
+_ROOT: Final = column("coalesce(i.root, i.key)", ID, equals=partial(has_root, "i"))
 _WITH_ELEMENT: Final = (
     "EXISTS (SELECT 1 FROM elements e INDEXED BY elements_by_instance WHERE e.instance = i.key AND {})"
 )
@@ -52,7 +55,7 @@ _HAS_CALLED: Final = inside(
     "i.key IN (SELECT c.instance FROM instances u CROSS JOIN elements c ON c.key = u.caller WHERE {})",
     equal(column("u.key", ID)),
 )
-_WITH_INCIDENT: Final = "i.key IN (SELECT n.instance FROM incidents n WHERE n.ended_at IS NULL AND {})"
+_INCIDENTS: Final = "SELECT instance FROM incidents WHERE {}"
 _FILTERS: Final = {
     "processInstanceIds": among(_ID),
     **filter_by({"processDefinitionId": _DEFINITION, "processDefinitionKey": _PROCESS}),
@@ -67,7 +70,7 @@ _FILTERS: Final = {
 
 def _describe_period(start: str, end: str) -> dict[str, ResultMember]:
     return {
-        "startTime": column(start, MOMENT),
+        "startTime": column(start, MOMENT, is_required=True),
         "endTime": column(end, MOMENT),
         "durationInMillis": column(f"{end} - {start}", NUMBER),
     }
@@ -96,10 +99,10 @@ _RUNNING: Final = Listing(
         "superProcessInstance": equal(_PARENT),
         "subProcessInstance": _HAS_CALLED,
         "activityIdIn": _IS_AT,
-        "withIncident": only(_WITH_INCIDENT.format("1")),
-        "incidentId": inside(_WITH_INCIDENT, equal(column("n.key", ID))),
-        "incidentMessage": inside(_WITH_INCIDENT, equal(column("n.message"))),
-        "incidentMessageLike": inside(_WITH_INCIDENT, like(column("n.message"))),
+        "withIncident": only_with(OPEN_INCIDENTS),
+        "incidentId": inside(OPEN_INCIDENTS, equal(column("n.key", ID))),
+        "incidentMessage": inside(OPEN_INCIDENTS, equal(column("n.message"))),
+        "incidentMessageLike": inside(OPEN_INCIDENTS, like(column("n.message"))),
         "processDefinitionWithoutTenantId": ALL,
         **_FILTERS,
     },
@@ -127,6 +130,15 @@ _HISTORIC_MEMBERS: Final = {
     "state": choice(_STATES),
     **_describe_period("i.started_at", "i.ended_at"),
 }
+
+
+def _skip_running(instances: Listing, query: Json) -> Listing:
+    if str(query.get("finished")).lower() != "true":
+        return instances
+    del query["finished"]
+    return replace(instances, where="likelihood(i.state IN ('completed', 'canceled'), 0.2)")
+
+
 _HISTORIC: Final = Listing(
     "process instance in the history",
     "instances i",
@@ -147,7 +159,7 @@ _HISTORIC: Final = Listing(
         "subProcessInstanceId": _HAS_CALLED,
         "activeActivityIdIn": _IS_AT,
         "executedActivityIdIn": inside(_WITH_ELEMENT.format("e.ended_at NOT NULL AND {}"), _ACTIVITY_IN),
-        "withIncidents": only("i.key IN (SELECT instance FROM incidents)"),
+        "withIncidents": only_with(Related("i.key", _INCIDENTS, f"{_INCIDENTS} AND instance = i.key")),
         **_filter_period(_HISTORIC_MEMBERS),
         **_FILTERS,
         "unfinished": only(_RUNS),
@@ -166,6 +178,8 @@ _HISTORIC: Final = Listing(
         definitionName="processDefinitionName",
         definitionVersion="processDefinitionVersion",
     ),
+    narrow=_skip_running,
+    indexed_times=("i.started_at", "i.ended_at"),
 )
 
 _PLACE: Final = locate("e.step", "e.instance", "e.key") | {
@@ -176,7 +190,7 @@ _KIND: Final = of_step("iif(sd.type = 'MULTI_INSTANCE_BODY', 'multiInstanceBody'
 # For these, Camunda 7's type is the name of the BPMN element. That of an event is only known from its file.
 _PLAIN_TYPES: Final = ("Task", "task", "Gateway", "callActivity", "subProcess", "multiInstanceBody")
 _ACTIVITY: Final = {
-    "id": shown_as(column("e.key", ID), activity_instance_of("e.key")),
+    "id": shown_as(column("e.key", ID, is_required=True), activity_instance_of("e.key")),
     "parentActivityInstanceId": column(activity_instance_of("e.parent")),
     **_PLACE,
     "activityName": of_step("sd.name", "e.step"),

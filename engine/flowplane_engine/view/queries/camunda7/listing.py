@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -50,6 +50,11 @@ class Listing:
         sorts: the member for each value of `sortBy`.
         options: query parameters that are no filters, which `finish` reads.
         prepare: changes a client's filters where one depends on another.
+        narrow: returns a listing with the same items that reads fewer rows for these filters, which it may change.
+        source_of_few: replaces `source` if a filter has found only a few rows.
+        ties_follow: after a descending order by the first column of `order`, the others descend too.
+        indexed_times: columns whose order the indexes give only without ties, such as for each state.
+        parts: if `source` is a union, those of its parts that have such an index.
         finish: adds to the items what SQL cannot give.
         in_later_cells: excludes the rows that every cell has, which the first one lists. None excludes all rows.
     """
@@ -64,6 +69,11 @@ class Listing:
     sorts: Mapping[str, str] = field(default_factory=dict)
     options: tuple[str, ...] = ()
     prepare: Callable[[Json], None] = lambda _: None
+    narrow: Callable[[Listing, Json], Listing] = lambda listing, _: listing
+    source_of_few: str = ""
+    ties_follow: bool = False
+    indexed_times: tuple[str, ...] = ()
+    parts: tuple[str, ...] = ()
     finish: Callable[[ViewRequest, list[Json]], None] = lambda *_: None
     in_later_cells: str | None = "1"
 
@@ -71,6 +81,7 @@ class Listing:
 class _ListQuery(NamedTuple):
     """What a request asks for. `sql` follows WHERE, and includes the order."""
 
+    listing: Listing
     sql: str
     values: Bindings
     order: list[tuple[str, str]]
@@ -81,7 +92,11 @@ class _ListQuery(NamedTuple):
 def make_router(*further_scopes: Scope, spread: Spread = Spread.BY_KEY) -> Router[ViewRequest]:
     """Return a router for routes that a token may use if it reads instances, or has one of these scopes."""
     return Router(
-        FIRST_CAMUNDA7, dialect=Dialect.CAMUNDA7, scopes=(Scope.READ_INSTANCES, *further_scopes), spread=spread
+        FIRST_CAMUNDA7,
+        dialect=Dialect.CAMUNDA7,
+        scopes=(Scope.READ_INSTANCES, *further_scopes),
+        spread=spread,
+        may_scan=True,
     )
 
 
@@ -100,7 +115,7 @@ def add_lists(route: Router[ViewRequest], path: str, listing: Listing, *methods:
 def list_items(listing: Listing, request: ViewRequest) -> list[Json]:
     """Return the items that a request asks for. A list is never cut short silently. Raises `Refused`."""
     query = _read_list_query(listing, request)
-    found = _read_items(listing, request, f"{query.sql} LIMIT {query.limit} OFFSET {query.offset}", query.values)
+    found = _read_items(query.listing, request, f"{query.sql} LIMIT {query.limit} OFFSET {query.offset}", query.values)
     _check_length(found)
     return [item for item, _ in found]
 
@@ -111,10 +126,10 @@ def _list_part(listing: Listing, request: ViewRequest) -> PagePart:
     selection = f"{query.sql} LIMIT {window.count} OFFSET {window.skip}"
     sorted_by = [sql for sql, _ in query.order]
     if window.stride:
-        statement = f"SELECT {', '.join(sorted_by)} FROM {listing.source} WHERE {selection}"
+        statement = f"SELECT {', '.join(sorted_by)} FROM {query.listing.source} WHERE {selection}"
         rows = list_positions(request.database.execute(statement, query.values), window)
     else:
-        found = _read_items(listing, request, selection, query.values, sorted_by)
+        found = _read_items(query.listing, request, selection, query.values, sorted_by)
         rows = [OrderedRow(position, msgspec.Raw(msgspec.json.encode(item))) for item, position in found]
     descends = [direction.startswith("desc") for _, direction in query.order]
     return PagePart(request.view.cells.own, window, rows, query.offset, query.limit, descends)
@@ -135,11 +150,36 @@ def _read_list_query(listing: Listing, request: ViewRequest) -> _ListQuery:
     query = _read_query(listing, request)
     offset = _take_count(query, "firstResult", 0)
     limit = min(_take_count(query, "maxResults", MAX_ROWS + 1), MAX_ROWS + 1)
+    listing = listing.narrow(listing, query)
     order = _take_order(listing, query)
-    values = Bindings()
+    values = Bindings(database=request.database)
     where = _compile(listing, request, query, values)
-    terms = ", ".join(f"{sql} {direction}" for sql, direction in order)
-    return _ListQuery(f"{where} ORDER BY {terms}", values, order, offset, limit)
+    if values.has_few_rows and listing.source_of_few:
+        listing = replace(listing, source=listing.source_of_few)
+    # A repeated column decides nothing, and would keep SQLite from using an index.
+    distinct: dict[str, str] = {}
+    for sql, direction in order:
+        distinct.setdefault(sql, direction)
+    # The plus keeps SQLite from walking an index for the sake of its order.
+    terms = ", ".join(f"{'+' * values.has_few_rows}{sql} {direction}" for sql, direction in distinct.items())
+    unordered = _ListQuery(listing, where, values, order, offset, limit)
+    if order[0][0] in listing.indexed_times and not values.has_few_rows:
+        where += f" AND {_bound_page(request, unordered)}"
+    return unordered._replace(sql=f"{where} ORDER BY {terms}")
+
+
+def _bound_page(request: ViewRequest, query: _ListQuery) -> str:
+    """Return a condition on the first term of the order that leaves out the rows after the page."""
+    sql, direction = query.order[0]
+    descends = direction.startswith("desc")
+    end = query.offset + query.limit
+    bounds: list[str] = []
+    for source in query.listing.parts or (query.listing.source,):
+        times = f"SELECT {sql} FROM {source} WHERE {all_of([query.sql, *bounds])} AND {sql} NOT NULL"
+        statement = f"{times} ORDER BY 1 {'DESC' if descends else 'ASC'} LIMIT 1 OFFSET {end}"
+        for (time,) in request.database.execute(statement, query.values).fetchall():
+            bounds = [f"likelihood({sql} {'>=' if descends else '<='} {query.values.add(time)}, 0.001)"]
+    return all_of(bounds)
 
 
 def get_item(listing: Listing, request: ViewRequest, member: str = "id", condition: str = "1") -> Json:
@@ -163,6 +203,7 @@ def read_option(given: object, name: str) -> bool:
 
 def _count_items(listing: Listing, request: ViewRequest) -> Json:
     query = _read_query(listing, request)
+    listing = listing.narrow(listing, query)
     # Clients send the same query as for the list. An order or a page does not change the count.
     _take_order(listing, query)
     _take_count(query, "firstResult", 0)
@@ -214,8 +255,11 @@ def _take_order(listing: Listing, query: Json) -> list[tuple[str, str]]:
         if name is None or order.get("sortOrder") not in ("asc", "desc"):
             raise Refused(f"An order needs the sortOrder asc or desc, and as its sortBy: {', '.join(listing.sorts)}.")
         member = listing.members[name]
-        terms.append((member.order or member.sql, f"{order['sortOrder']} NULLS LAST"))
-    return terms + [(column, "asc") for column in listing.order.split(", ")]
+        nulls = "" if member.is_required else " NULLS LAST"
+        terms.append((member.order or member.sql, order["sortOrder"] + nulls))
+    ties = listing.order.split(", ")
+    direction = dict(terms).get(ties[0], "asc") if listing.ties_follow else "asc"
+    return terms + [(column, direction) for column in ties]
 
 
 def _compile(listing: Listing, request: ViewRequest, query: Json, values: Bindings) -> str:

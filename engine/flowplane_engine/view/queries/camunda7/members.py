@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.protocol.camunda7.names import read_date, read_id, write_date
 from flowplane_engine.protocol.searches.operators import read_business_id
 from flowplane_engine.view.queries.camunda7.filters import among, equal
-from flowplane_engine.view.queries.searches.operators import TIME, FieldFilter, ValueKind
+from flowplane_engine.view.queries.searches.operators import TIME, FieldFilter, Related, ValueKind
 from flowplane_engine.view.queries.searches.places import of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, column, lookup
+from flowplane_engine.view.queries.searches.variables import in_variables
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,9 +42,9 @@ def activity_instance_of(element: str) -> str:
         FROM elements a CROSS JOIN steps s ON s.id = a.step WHERE a.key = {element})"""
 
 
-def in_process_variables(instance: str) -> str:
-    """Return the SQL that surrounds a condition on a variable of the process instance itself."""
-    return f"{instance} IN (SELECT v.instance FROM variables v WHERE v.scope = +v.instance AND {{}})"
+def in_process_variables(instance: str) -> Related:
+    """Return the variables of the process instance itself."""
+    return in_variables(instance, instance)
 
 
 def locate(step: str, instance: str, element: str) -> dict[str, ResultMember]:

@@ -32,11 +32,13 @@ _SEARCHED: Final = {
     "eventName": column("x.name"),
     **pick(locate("x.step", "x.instance", "x.owner"), "executionId", "processInstanceId", "activityId"),
 }
+_WAITS: Final = """SELECT key, iif(kind = 'condition', 'conditional', kind) AS kind, nullif(w.name, '') AS name,
+    iif(instance, owner, NULL) AS owner, instance, event_step AS step, since
+FROM waits w CROSS JOIN step_details ON id = w.step
+WHERE kind != 'job' AND likelihood(kind IN ('message', 'signal', 'condition'), 0.9)"""
 _SUBSCRIPTIONS: Final = Listing(
     "event subscription",
-    f"""(SELECT key, iif(kind = 'condition', 'conditional', kind) AS kind, nullif(w.name, '') AS name,
-            iif(instance, owner, NULL) AS owner, instance, event_step AS step, since
-        FROM waits w CROSS JOIN step_details ON id = w.step WHERE kind IN ('message', 'signal', 'condition')
+    f"""({_WAITS}
         UNION ALL SELECT {START_KEY}, 'message', start_message, NULL, NULL, s.id, d.deployed_at {_MESSAGE_STARTS}) x""",
     "1",
     "x.since, x.key",
@@ -49,6 +51,8 @@ _SUBSCRIPTIONS: Final = Listing(
         "includeEventSubscriptionsWithoutTenantId": ALL,
     },
     sorts=sort_by(created="createdDate"),
+    indexed_times=("x.since",),
+    parts=(f"({_WAITS}) x",),
     in_later_cells="x.owner NOT NULL",
 )
 # Many instances wait for the same message, so a lookup must begin with the instance that its other filters find.

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.searches.task_states import OPEN_STATES
+from flowplane_engine.view.history.tables.list_tables import IS_ON_OPEN_LIST
 from flowplane_engine.view.queries.camunda7.filters import (
     ALL,
     COMMON,
@@ -31,10 +34,11 @@ from flowplane_engine.view.queries.camunda7.members import (
     sort_by,
 )
 from flowplane_engine.view.queries.camunda7.models import describe_tasks
-from flowplane_engine.view.queries.searches.operators import NUMBER
+from flowplane_engine.view.queries.searches.operators import NUMBER, Related
 from flowplane_engine.view.queries.searches.places import of_step
 from flowplane_engine.view.queries.searches.resource import column
 from flowplane_engine.view.queries.searches.user_tasks import USER_TASKS
+from flowplane_engine.view.queries.searches.variables import in_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
@@ -44,12 +48,24 @@ _BUSINESS_KEY: Final = business_key_of("t.instance")
 _LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind {} AND {{}})"
 _IN_GROUP: Final = _LISTED.format("= 'candidateGroup'")
 _FOR_USER: Final = _LISTED.format("= 'candidateUser'")
-_NAME: Final = column("+o.name")
+_NAME: Final = column("o.name")
+_OPEN_LISTS: Final = "SELECT o.task FROM task_lists o WHERE o.kind {} AND o.state IN {} AND {{}}"
+# By its name, SQLite would look through the lists of all tasks.
+_OWN_LISTS: Final = "SELECT 1 FROM (SELECT +name AS name FROM task_lists WHERE task = t.key AND +kind {}) o WHERE {{}}"
+# An index finds the few tasks that match a filter whose name begins like this.
+_RARE: Final = ("taskId", "processInstance", "executionId", "activityInstanceId", "processVariables", "taskVariables")
+
+
+def _on_lists(kinds: str) -> Related:
+    return Related("t.key", _OPEN_LISTS.format(kinds, tuple(sorted(OPEN_STATES))), _OWN_LISTS.format(kinds))
+
+
+_GROUPS: Final = _on_lists("= 'candidateGroup'")
 _BY_CANDIDATE: Final = {
-    "candidateGroup": inside(_IN_GROUP, equal(_NAME)),
-    "candidateGroups": inside(_IN_GROUP, not_empty(among(_NAME))),
-    "candidateGroupLike": inside(_IN_GROUP, like(_NAME)),
-    "candidateUser": inside(_FOR_USER, equal(_NAME)),
+    "candidateGroup": inside(_GROUPS, equal(_NAME)),
+    "candidateGroups": inside(_GROUPS, not_empty(among(_NAME))),
+    "candidateGroupLike": inside(_GROUPS, like(_NAME)),
+    "candidateUser": inside(_on_lists("= 'candidateUser'"), equal(_NAME)),
 }
 _BY_ANY_CANDIDATE: Final = {
     "withCandidateGroups": only(_IN_GROUP.format("1")),
@@ -58,14 +74,14 @@ _BY_ANY_CANDIDATE: Final = {
     "withoutCandidateUsers": only(f"NOT {_FOR_USER.format('1')}"),
 }
 _TASK: Final = {
-    "id": column("t.key", ID),
+    "id": column("t.key", ID, is_required=True),
     "name": USER_TASKS.members["name"],
     "description": column("(SELECT description FROM task_names WHERE key = t.key)"),
-    "assignee": column("t.assignee"),
-    "created": column("t.created", DATE),
+    "assignee": column("t.assignee", share=0.05),
+    "created": column("t.created", DATE, is_required=True),
     "due": column("t.due", DATE),
     "followUp": column("t.follow_up", DATE),
-    "priority": column("t.priority", NUMBER),
+    "priority": column("t.priority", NUMBER, is_required=True),
     **pick(_PLACE, "executionId", "processDefinitionId", "processInstanceId"),
     "taskDefinitionKey": _PLACE["activityId"],
     "formKey": column("t.external_form"),
@@ -79,6 +95,21 @@ def _exclude_assigned(query: Json) -> None:
     is_by_candidate = any(flags) or not query.keys().isdisjoint(_BY_CANDIDATE)
     if is_by_candidate and not read_option(query.get("includeAssignedTasks", False), "includeAssignedTasks"):
         query["unassigned"] = True
+
+
+def _read_one_list(tasks: Listing, query: Json) -> Listing:
+    """Read a candidate's own list, which is in the order of creation, however many other tasks there are."""
+    kinds = [kind for kind in ("candidateUser", "candidateGroup") if kind in query]
+    if not kinds or any(name.startswith(_RARE) for name in query):
+        return tasks
+    return replace(
+        tasks,
+        source="task_lists l INDEXED BY open_task_lists CROSS JOIN user_tasks t ON t.key = l.task",
+        where=f"{tasks.where} AND l.kind = '{kinds[0]}' AND {IS_ON_OPEN_LIST.format('l.')}",
+        order="l.created, l.task",
+        members={**tasks.members, "created": column("l.created", DATE, is_required=True)},
+        filters={**tasks.filters, kinds[0]: equal(column("l.name"))},
+    )
 
 
 _TASKS: Final = Listing(
@@ -105,11 +136,11 @@ _TASKS: Final = Listing(
         "nameLike": like(_TASK["name"]),
         "assigneeLike": like(_TASK["assignee"]),
         "assigned": only("t.assignee NOT NULL"),
-        "unassigned": only("t.assignee IS NULL"),
+        "unassigned": only("likelihood(t.assignee IS NULL, 0.5)"),
         **_BY_CANDIDATE,
         **_BY_ANY_CANDIDATE,
         "includeAssignedTasks": ALL,
-        "involvedUser": inside(_LISTED.format("IN ('assignee', 'candidateUser')"), equal(_NAME)),
+        "involvedUser": inside(_on_lists("IN ('assignee', 'candidateUser')"), equal(_NAME)),
         "priority": equal(_TASK["priority"]),
         "minPriority": with_operator(_TASK["priority"], "$gte"),
         "maxPriority": with_operator(_TASK["priority"], "$lte"),
@@ -125,7 +156,7 @@ _TASKS: Final = Listing(
         "createdAfter": with_operator(_TASK["created"], "$gt"),
         "createdBefore": with_operator(_TASK["created"], "$lt"),
         "processVariables": of_variables(in_process_variables("t.instance")),
-        "taskVariables": of_variables("t.owner IN (SELECT v.scope FROM variables v WHERE {})"),
+        "taskVariables": of_variables(in_variables("t.instance", "t.owner")),
         **EXACT_CASE,
         **COMMON,
     },
@@ -141,6 +172,7 @@ _TASKS: Final = Listing(
         followUpDate="followUp",
     ),
     prepare=_exclude_assigned,
+    narrow=_read_one_list,
     finish=describe_tasks,
 )
 

@@ -34,7 +34,7 @@ WHERE evaluation = ? ORDER BY number"""
 route = Router[ViewRequest](FIRST_DECISIONS)
 
 
-@route("GET", "decision-results", merge=merge_pages)
+@route("GET", "decision-results", may_scan=True, merge=merge_pages)
 def list_decision_results(request: ViewRequest, query: schemas.DecisionResultQuery) -> Page[schemas.DecisionResult]:
     """List the results of decisions."""
     listing = Listing("decision_instances", ("evaluated_at", "rowid"), is_descending=True)

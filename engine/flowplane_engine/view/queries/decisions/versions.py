@@ -41,7 +41,7 @@ FROM decisions d JOIN decision_files f ON f.key = d.file WHERE d.key = ?"""
 route = Router[ViewRequest](FIRST_DECISIONS)
 
 
-@route("GET", "decisions", merge=partial(merge_pages, last_evaluated_at=find_latest_time))
+@route("GET", "decisions", may_scan=True, merge=partial(merge_pages, last_evaluated_at=find_latest_time))
 def list_decisions(request: ViewRequest, query: schemas.DecisionQuery) -> Page[schemas.DecisionVersion]:
     """List the latest version of each decision."""
     listing = Listing("decisions d", ("key", "key"), is_descending=True)

@@ -119,7 +119,7 @@ _DETAILS: Final = {
 _WITH_DETAILS: Final = replace(DECISION_INSTANCES, members={**DECISION_INSTANCES.members, **_DETAILS})
 
 route = Router[ViewRequest](
-    FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.FIRST_CELL
+    FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,), spread=Spread.FIRST_CELL
 )
 route.add("POST", "/decision-definitions/search", partial(search, _DECISIONS), forwarding=SEARCH)
 route.add("GET", "/decision-definitions/{key}", partial(get, _DECISIONS))

@@ -59,7 +59,9 @@ INCIDENTS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY)
+route = Router[ViewRequest](
+    FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY
+)
 
 
 @route("POST", "/process-instances/{key}/incidents/search", forwarding=SEARCH)

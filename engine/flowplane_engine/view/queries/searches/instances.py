@@ -13,7 +13,7 @@ from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.history.details import ELEMENT_TYPES
 from flowplane_engine.view.queries.request import ViewRequest
-from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, compare, refuse, whether
+from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, Related, compare, refuse, whether
 from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
@@ -24,12 +24,12 @@ from flowplane_engine.view.queries.searches.places import (
     tags_of,
 )
 from flowplane_engine.view.queries.searches.resource import Searchable, choice, column, flag, lookup
-from flowplane_engine.view.queries.searches.variables import by_variables
+from flowplane_engine.view.queries.searches.variables import by_variables, in_variables
 
 # An incident also marks the call activities and instances above it.
 _IS_ANY_BLOCKED: Final = f"EXISTS (SELECT 1 FROM incidents WHERE +ended_at IS NULL AND instance IN {WITH_CALLED})"
 _IS_CALL_BLOCKED: Final = _IS_ANY_BLOCKED.format("SELECT key FROM instances WHERE caller = e.key")
-_OPEN_INCIDENTS: Final = "(SELECT key, owner FROM incidents WHERE ended_at IS NULL) n"
+_INCIDENT_OWNERS: Final = "(SELECT key, owner FROM incidents WHERE ended_at IS NULL) n"
 # An activity that is compensated has completed before. The test of the parent selects the index of open elements.
 ELEMENT_STATES: Final = {
     "ACTIVE": "e.ended_at IS NULL AND e.state = 'active' AND likelihood(e.parent > 0, 0.001)",
@@ -55,7 +55,7 @@ ELEMENTS: Final = Searchable(
             f"e.ended_at IS NULL AND (e.waiting_since IS NULL OR {_IS_CALL_BLOCKED})",
             f"e.key IN (SELECT element FROM {INCIDENT_MARKS})",
         ),
-        "incidentKey": lookup("n.key", KEY, _OPEN_INCIDENTS, "n.owner", "e.key"),
+        "incidentKey": lookup("n.key", KEY, _INCIDENT_OWNERS, "n.owner", "e.key"),
         **in_instance("e.instance"),
     },
     filters={
@@ -74,6 +74,11 @@ _OF_ELEMENTS: Final = {
 _WITH_ELEMENT: Final = f"""EXISTS (
     SELECT 1 FROM elements e INDEXED BY elements_by_instance WHERE e.instance = i.key AND {ELEMENTS.where} AND {{}})"""
 _RUNS: Final = "likelihood(i.state = 'active', 0.1)"
+OPEN_INCIDENTS: Final = Related(
+    "i.key",
+    "SELECT n.instance FROM incidents n WHERE n.ended_at IS NULL AND {}",
+    "SELECT 1 FROM incidents n WHERE n.instance = i.key AND +n.ended_at IS NULL AND {}",
+)
 _RETRYING: Final = """i.key IN (
     SELECT j.instance FROM jobs j CROSS JOIN waits w ON w.key = j.key WHERE j.state = 'FAILED' AND j.retries > 0)"""
 
@@ -118,10 +123,8 @@ INSTANCES: Final = Searchable(
     },
     filters={
         **_OF_ELEMENTS,
-        "variables": by_variables("i.key IN (SELECT v.instance FROM variables v WHERE {})"),
-        "errorMessage": compare(
-            "n.message", within="i.key IN (SELECT n.instance FROM incidents n WHERE n.ended_at IS NULL AND {})"
-        ),
+        "variables": by_variables(in_variables("i.key")),
+        "errorMessage": compare("n.message", within=OPEN_INCIDENTS),
         "hasRetriesLeft": whether(_RETRYING),
         "incidentErrorHashCode": refuse("hash codes of errors. Filter by errorMessage"),
         **dict.fromkeys(
@@ -139,7 +142,9 @@ INSTANCES: Final = Searchable(
     order=("startDate",),
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY)
+route = Router[ViewRequest](
+    FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY
+)
 route.add("POST", "/process-instances/search", partial(search, INSTANCES), forwarding=SEARCH, **IN_ALL_CELLS)
 route.add("GET", "/process-instances/{key}", partial(get, INSTANCES))
 route.add("POST", "/element-instances/search", partial(search, ELEMENTS), forwarding=SEARCH, **IN_ALL_CELLS)

@@ -116,5 +116,5 @@ JOBS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,))
 route.add("POST", "/jobs/search", partial(search, JOBS), forwarding=SEARCH, **IN_ALL_CELLS)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+import sqlite3
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import Any, Final, NamedTuple, TypeAlias
 
@@ -20,15 +21,38 @@ from flowplane_engine.protocol.searches.operators import (
 )
 from flowplane_engine.support.times import to_datetime, to_ms
 
+# Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
+FEW_ROWS: Final = 500
+
 
 class Bindings(dict[str, Any]):
-    """The values of a query's parameters."""
+    """The values of a query's parameters.
+
+    Attributes:
+        database: the file that the query will read, if it is known.
+        has_few_rows: a filter has found only a few rows, which are cheaper to sort than to meet in an index's order.
+    """
+
+    def __init__(self, given: Mapping[str, Any] | None = None, database: sqlite3.Connection | None = None) -> None:
+        super().__init__(given or {})
+        self.database = database
+        self.has_few_rows = False
 
     def add(self, value: Any) -> str:
         """Return the SQL for a value."""
         name = f"p{len(self)}"
         self[name] = value
         return f":{name}"
+
+    def join_alternatives(self, conditions: Iterator[str]) -> str:
+        """Join conditions with OR, while they are compiled. They find few rows only if each of them does."""
+        had_few_rows = self.has_few_rows
+        are_few = {}
+        for condition in conditions:
+            are_few[condition] = self.has_few_rows
+            self.has_few_rows = had_few_rows
+        self.has_few_rows = all(are_few.values())
+        return any_of(are_few)
 
     def add_all(self, values: list[Any]) -> str:
         """Return the SQL for what follows IN."""
@@ -39,6 +63,43 @@ class Bindings(dict[str, Any]):
 
 # Returns the SQL for what a filter says about a field. Its `ValueError` ends the sentence "The filter X needs …".
 FieldFilter: TypeAlias = Callable[[Any, Bindings], str]
+
+
+class Related(NamedTuple):
+    """The two ways to ask whether a row has a related row that meets a condition. Both queries have `{}` for it.
+
+    SQLite has no statistics, and so cannot know that a value is rare. Counting the first matches tells.
+
+    Attributes:
+        key: the row's column.
+        keys: selects that column's values for all matches.
+        own: selects the matches of one row.
+    """
+
+    key: str
+    keys: str
+    own: str
+
+    def narrow(self, condition: str) -> Related:
+        """Return the same with a further condition, which has `{}` for the next one."""
+        return Related(self.key, self.keys.format(condition), self.own.format(condition))
+
+    def write(self, condition: str, values: Bindings) -> str:
+        """Return the SQL that suits the number of matches."""
+        keys = self.keys.format(condition)
+        if values.database is None:
+            return f"{self.key} IN ({keys})"
+        if values.has_few_rows or values.database.execute(f"{keys} LIMIT 1 OFFSET {FEW_ROWS}", values).fetchone():
+            return f"EXISTS ({self.own.format(condition)})"
+        values.has_few_rows = True
+        return f"likelihood({self.key} IN ({keys}), 0.0001)"
+
+
+def surround(within: str | Related, condition: str, values: Bindings) -> str:
+    """Return the SQL for a condition on another table. A text has `{}` for it."""
+    if isinstance(within, Related):
+        return within.write(condition, values)
+    return within.format(condition)
 
 
 class ValueKind(NamedTuple):
@@ -72,7 +133,7 @@ def compare(
     sql: str,
     kind: ValueKind = TEXT,
     *,
-    within: str = "{}",
+    within: str | Related = "{}",
     share: float = 0,
     equals: Callable[[list[Any], Bindings], str] | None = None,
 ) -> FieldFilter:
@@ -104,10 +165,11 @@ def compare(
     def compile_tests(condition: Any, values: Bindings) -> str:
         tests = read_tests(condition, kind.read)
         required = [write(test, values) for test in tests if not test.is_negated]
-        excluded = [f"({within.format(write(test, values))}) IS NOT TRUE" for test in tests if test.is_negated]
+        each = f"EXISTS ({within.own})" if isinstance(within, Related) else within
+        excluded = [f"({each.format(all_of([write(test, values)]))}) IS NOT TRUE" for test in tests if test.is_negated]
         if not required:
             return all_of(excluded)
-        return all_of([within.format(all_of(required)), *excluded])
+        return all_of([surround(within, all_of(required), values), *excluded])
 
     return compile_tests
 

@@ -154,7 +154,7 @@ def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound
     `scope` is a further condition, with these values.
     """
     query = read_query(request)
-    values = Bindings(bound)
+    values = Bindings(bound, request.database)
     database = request.database
     offset, limit, cursor, is_backward = read_page(query.page or PageOption())
     order = _Order(resource, query.sort or (), is_backward=is_backward)

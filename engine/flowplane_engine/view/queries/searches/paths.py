@@ -41,7 +41,9 @@ GROUP BY 1 ORDER BY min(e.step)"""
 _PLACE: Final = """SELECT s.definition, s.id - d.first_step FROM steps s JOIN definitions d ON d.key = s.definition
 WHERE s.id = ?"""
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY)
+route = Router[ViewRequest](
+    FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY
+)
 
 
 @route("GET", "/process-instances/{key}/sequence-flows")
@@ -90,7 +92,7 @@ def _add_counts(_request: ViewRequest, parts: list[dict[str, Any]]) -> dict[str,
 def count_in_definition(request: ViewRequest) -> dict[str, Any]:
     """Return the counts at each element for a definition's instances that match a filter."""
     get(DEFINITIONS, request)
-    values = Bindings(definition=request.key)
+    values = Bindings({"definition": request.key})
     where = INSTANCES.compile_filter(read_query(request).filter or {}, values)
     instances = f"SELECT i.key FROM instances i WHERE likelihood(i.definition = :definition, 0.05) AND {where}"
     items = read_rows(request.database, _COUNTS.format(instances=instances, further=", min(e.step) AS step"), values)

@@ -10,7 +10,7 @@ import msgspec
 
 from flowplane_engine.protocol.searches.filters import compile_group, drop_unset, read_groups
 from flowplane_engine.protocol.searches.operators import choose_words
-from flowplane_engine.view.queries.searches.operators import TEXT, all_of, any_of, choose, compare, whether
+from flowplane_engine.view.queries.searches.operators import TEXT, all_of, choose, compare, whether
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -129,7 +129,7 @@ class Searchable:
         required, alternatives = read_groups(conditions, self.all_filters)
         tests = [self.where, self._compile_group(required, values)]
         if alternatives:
-            tests.append(any_of(self._compile_group(group, values) for group in alternatives))
+            tests.append(values.join_alternatives(self._compile_group(group, values) for group in alternatives))
         return all_of(tests)
 
     def drop_unset(self, conditions: Mapping[str, Any]) -> dict[str, Any]:

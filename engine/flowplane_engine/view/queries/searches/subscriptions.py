@@ -21,11 +21,12 @@ from flowplane_engine.view.queries.searches.resource import Searchable, choice, 
 _RECEIVED_AT: Final = (
     "(SELECT max(correlated_at) FROM correlations WHERE instance = u.instance AND subscription = u.key)"
 )
-_COLUMNS: Final = f"""u.*, 'PROCESS_EVENT' AS type, {_RECEIVED_AT} AS received_at,
+_COLUMNS: Final = f"""u.owner, u.instance, u.step, u.name, u.correlation_key,
+    'PROCESS_EVENT' AS type, {_RECEIVED_AT} AS received_at,
     coalesce((SELECT ended_at FROM elements WHERE key = u.owner), u.since) AS changed_at"""
-_OPEN: Final = f"""(SELECT 1 AS is_open, {_COLUMNS} FROM waits w JOIN subscriptions u ON u.key = w.key
+_OPEN: Final = f"""(SELECT 1 AS is_open, w.key, {_COLUMNS} FROM waits w JOIN subscriptions u ON u.key = w.key
 WHERE likelihood(w.kind = 'message', 0.01)) x"""
-_ENDED: Final = f"""(SELECT 0 AS is_open, {_COLUMNS} FROM subscriptions u
+_ENDED: Final = f"""(SELECT 0 AS is_open, u.key, {_COLUMNS} FROM subscriptions u
 WHERE NOT EXISTS (SELECT 1 FROM waits WHERE key = u.key)) x"""
 _OF_START_EVENTS: Final = f"""(SELECT {START_KEY} AS key, NULL AS owner, NULL AS instance, s.id AS step,
     start_message AS name, NULL AS correlation_key, 'START_EVENT' AS type,
@@ -79,7 +80,7 @@ CORRELATIONS: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,))
 
 
 @route("POST", "/message-subscriptions/search", forwarding=SEARCH, **IN_ALL_CELLS)

@@ -13,7 +13,7 @@ from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_s
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.scopes import name_scopes
-from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare
+from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, Bindings, ValueKind, compare
 from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, read_query, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
@@ -24,15 +24,17 @@ from flowplane_engine.view.queries.searches.places import (
     tags_of,
 )
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, json_value
-from flowplane_engine.view.queries.searches.variables import VARIABLES, by_variables
+from flowplane_engine.view.queries.searches.variables import VARIABLES, by_variables, in_variables
 
 _DATE: Final = ValueKind(read_date, str)
 _LIST_KINDS: Final = ("assignee", "candidateUser", "candidateGroup")
 # An index finds the few tasks with one of these.
 _RARE: Final = ("userTaskKey", "processInstanceKey", "elementInstanceKey", "businessId")
+# An index has the open tasks by these, which is better than the list of all tasks.
+_INDEXED: Final = ("elementId", "processDefinitionId", "processDefinitionKey", "processName", "dueDate", "priority")
+_IN_STATES: Final = "t.state IN (SELECT value FROM json_each(:states))"
 _MAX_LISTS: Final = 20
 _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
-_HAS_VARIABLE: Final = "EXISTS (SELECT 1 FROM variables v WHERE v.instance = t.instance AND v.scope = {} AND {{}})"
 # The version that the task began with, or else as `core.flow.bindings` chooses.
 FORM_KEY: Final = """coalesce((SELECT key FROM forms WHERE key = t.form_key),
     (SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
@@ -75,8 +77,8 @@ USER_TASKS: Final = Searchable(
     },
     filters={
         **{kind: compare("+o.name", within=_IS_LISTED.format(kind)) for kind in ("candidateGroup", "candidateUser")},
-        "processInstanceVariables": by_variables(_HAS_VARIABLE.format("t.instance"), differs_if_missing=True),
-        "localVariables": by_variables(_HAS_VARIABLE.format("t.owner"), differs_if_missing=True),
+        "processInstanceVariables": by_variables(in_variables("t.instance", "t.instance"), differs_if_missing=True),
+        "localVariables": by_variables(in_variables("t.instance", "t.owner"), differs_if_missing=True),
     },
     where="t.is_native",
     ties_ascend=True,
@@ -88,7 +90,7 @@ _LISTED_MEMBERS: Final = {
     "creationDate": column("l.created", _DATE, is_required=True),
 }
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True, spread=Spread.BY_KEY)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, is_internal=True, spread=Spread.BY_KEY)
 
 
 @route("POST", "/user-tasks/search", **IN_ALL_CELLS)
@@ -97,9 +99,11 @@ def _search(request: ViewRequest) -> object:
     conditions = USER_TASKS.drop_unset(read_query(request).filter or {})
     states = choose_states(conditions, is_test=request.view.settings.is_test)
     tasks = replace(USER_TASKS, counts_all=states <= OPEN_STATES)
-    if any(_read_names(conditions.get(name)) for name in _RARE):
-        return search(tasks, request, "t.state IN (SELECT value FROM json_each(:states))", states=to_json(states))
+    if _finds_few(request, conditions):
+        return search(tasks, request, _IN_STATES, states=to_json(states))
     kind, names = _choose_lists(conditions)
+    if not kind and states <= OPEN_STATES and not conditions.keys().isdisjoint(_INDEXED):
+        return search(tasks, request, f"t.ended IS NULL AND {_IN_STATES}", states=to_json(states))
     sizes = request.database.execute(_SIZES, (kind, to_json(names), to_json(states))).fetchall()
     if not sizes:
         return search(tasks, request, "0")
@@ -115,6 +119,14 @@ def _search(request: ViewRequest) -> object:
         total=total,
     )
     return search(listed, request, **{f"name{place}": name for place, name in enumerate(names)})
+
+
+def _finds_few(request: ViewRequest, conditions: dict[str, Any]) -> bool:
+    if any(_read_names(conditions.get(name)) for name in _RARE):
+        return True
+    values = Bindings(database=request.database)
+    USER_TASKS.compile_filter(conditions, values)
+    return values.has_few_rows
 
 
 def _choose_lists(conditions: dict[str, Any]) -> tuple[str, list[str]]:

@@ -26,7 +26,16 @@ from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
 from flowplane_engine.view.queries.request import ViewRequest
-from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare
+from flowplane_engine.view.queries.searches.operators import (
+    KEY,
+    TEXT,
+    Related,
+    ValueKind,
+    all_of,
+    any_of,
+    compare,
+    surround,
+)
 from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
 from flowplane_engine.view.queries.searches.places import in_element, in_instance
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag
@@ -102,20 +111,33 @@ def _has_value(texts: list[str], values: Bindings) -> str:
     return any_of(tests)
 
 
-def _compare_value(condition: Any, values: Bindings, within: str = "{}") -> str:
+def _compare_value(condition: Any, values: Bindings, within: str | Related = "{}") -> str:
     read_value_tests(condition, _read_json)
     return compare(_VALUE, ValueKind(_read_json, str), within=within, equals=_has_value)(condition, values)
 
 
-def by_variables(within: str, *, differs_if_missing: bool = False) -> FieldFilter:
+def in_variables(instance: str, scope: str = "") -> Related:
+    """Return the variables of a row's instance, or only those of one scope in it. Arguments are columns."""
+    # By its name and value, SQLite would look through the variables of all instances.
+    own = f"SELECT 1 FROM variables v INDEXED BY sqlite_autoindex_variables_1 WHERE v.instance = {instance} AND {{}}"
+    if not scope:
+        return Related(instance, "SELECT v.instance FROM variables v WHERE {}", own)
+    own += f" AND v.scope = {scope}"
+    if scope == instance:
+        return Related(instance, "SELECT v.instance FROM variables v WHERE v.scope = +v.instance AND {}", own)
+    return Related(f"({instance}, {scope})", "SELECT v.instance, v.scope FROM variables v WHERE {}", own)
+
+
+def by_variables(within: str | Related, *, differs_if_missing: bool = False) -> FieldFilter:
     """Return the filter for a list of names and values. `within` is as for `compare`, and reads `variables v`."""
 
     def compile_one(name: str, condition: Any, values: Bindings) -> str:
-        named = within.format(f"likelihood(v.name = {values.add(name)}, 0.1) AND {{}}")
+        has_name = f"likelihood(v.name = {values.add(name)}, 0.1) AND {{}}"
+        named = within.narrow(has_name) if isinstance(within, Related) else within.format(has_name)
         comparison = _compare_value(condition, values, named)
         only_excludes = all(test.is_negated and test.operator == "IN" for test in read_tests(condition, _read_json))
         if only_excludes and not differs_if_missing:
-            return all_of([named.format("1"), comparison])
+            return all_of([surround(named, "1", values), comparison])
         return comparison
 
     def compile_all(items: Any, values: Bindings) -> str:
@@ -154,7 +176,7 @@ def choose_variables(request: ViewRequest) -> Searchable:
     return _PREVIEWS if truncates == "true" else VARIABLES
 
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, spread=Spread.BY_KEY)
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, spread=Spread.BY_KEY)
 
 
 @route("POST", "/variables/search", scopes=(Scope.READ_INSTANCES,), forwarding=SEARCH, **IN_ALL_CELLS)

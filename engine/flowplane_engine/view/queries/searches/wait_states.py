@@ -49,7 +49,7 @@ WAIT_STATES: Final = Searchable(
     },
 )
 
-route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,))
 route.add(
     "POST", "/element-instances/wait-states/search", partial(search, WAIT_STATES), forwarding=SEARCH, **IN_ALL_CELLS
 )

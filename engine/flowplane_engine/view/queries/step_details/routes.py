@@ -58,7 +58,7 @@ SELECT message, raised_at, ended_at FROM incidents WHERE instance = ? AND owner 
 route = Router[ViewRequest](Since("1.7.0", "keeps no earlier variables or attempts"), spread=Spread.BY_KEY)
 
 
-@route("GET", "instances/{instance_key}/step")
+@route("GET", "instances/{instance_key}/step", may_scan=True)
 def get_step(request: ViewRequest, query: schemas.ElementQuery) -> schemas.ElementDetail:
     """Read a step of an instance, with its variables, attempts and interventions."""
     database = request.database

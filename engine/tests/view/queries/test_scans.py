@@ -1,0 +1,75 @@
+"""A query that overruns its turn continues in a second thread, and holds up neither other reads nor the history."""
+
+import asyncio
+import threading
+from contextlib import closing
+
+import pytest
+from flowplane_engine.view.dispatch import respond_later
+from flowplane_engine.view.history.tables.database import connect, open_database
+from flowplane_engine.view.queries import scans
+from tests.view.queries.costs.history import History
+from tests.view.queries.costs.questions import LISTS
+
+ENDLESS = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
+COUNT = "SELECT count(*) FROM workers"
+
+
+@pytest.fixture
+def database(tmp_path):
+    with closing(open_database(tmp_path / "view.db")) as database:
+        yield database
+
+
+def test_others_write_and_read_during_a_scan_which_sees_one_state(database):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def scan(reader):
+        reader.execute(ENDLESS if reader is database else COUNT).fetchall()
+        has_begun.set()
+        may_end.wait(60)
+        return reader.execute(COUNT).fetchone()
+
+    async def work_beside_scan():
+        runner = scans.Scans(database)
+        scanning = asyncio.create_task(runner.run(scan))
+        await asyncio.to_thread(has_begun.wait, 60)
+        database.execute("INSERT INTO workers VALUES ('pay', 'ada', 1)")
+        beside = await runner.run(lambda reader: reader.execute(COUNT).fetchone())
+        may_end.set()
+        return beside, await scanning
+
+    assert asyncio.run(work_beside_scan()) == ((1,), (0,))
+
+
+def test_an_endless_scan_is_refused(database, monkeypatch):
+    monkeypatch.setattr(scans, "_MAX_SECONDS", 0.01)
+
+    with pytest.raises(scans.TooBroad):
+        asyncio.run(scans.Scans(database).run(lambda reader: reader.execute(ENDLESS).fetchall()))
+
+
+@pytest.mark.product
+def test_neither_the_thread_nor_the_number_of_matches_changes_an_answer(tmp_path, monkeypatch):
+    monkeypatch.setattr("tests.view.scenario.connect", lambda _: connect(tmp_path / "view.db"))
+    history = History(8)
+    questions = [
+        ask
+        for listing in LISTS.values()
+        for name, ask in listing(history)
+        if name == "all" or name.endswith(("=rare", "=stuck"))
+    ]
+    questions += [
+        lambda path=path: history.ask(path)
+        for path in ("processes", "processes/rare", "job-types", "decisions", "variable-names")
+    ]
+    questions += [lambda stall=it["id"]: history.ask("instances", stall=stall) for it in history.ask("stalls")["items"]]
+    expected = [ask() for ask in questions]
+    monkeypatch.setattr(scans, "_TURN_SECONDS", -1)
+    monkeypatch.setattr(scans, "_STEPS_BETWEEN_CHECKS", 1)
+    monkeypatch.setattr("flowplane_engine.view.queries.searches.operators.FEW_ROWS", 0)
+    history.answer = lambda call: asyncio.run(respond_later(history.view, call))
+
+    answers = [ask() for ask in questions]
+
+    assert answers == expected
