@@ -15,13 +15,15 @@ from tempfile import TemporaryDirectory
 import uvloop
 
 from tools.bench.engine_inside.figures import Figure, table
-from tools.bench.engine_inside.workloads import bursts, decisions, orders, peer, realistic
+from tools.bench.engine_inside.workloads import bursts, decisions, lists, orders, peer, realistic, saturation
 from tools.bench.engine_inside.workloads.bench import Bench
 from tools.bench.support.parts import Parts
 
 # A part yields each figure as soon as it has it, so that a later failure does not lose it.
 PARTS: dict[str, Callable[[Bench], AsyncIterator[Figure]]] = {
     "bursts": bursts.measure_bursts,
+    "saturation": saturation.measure_saturation,
+    "lists": lists.measure_lists,
     "variables": orders.measure_variables,
     "realistic": realistic.measure_realistic,
     "decisions": decisions.measure_decisions,
