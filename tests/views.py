@@ -84,6 +84,7 @@ class ViewEngine:
 
     def __init__(self, folder):
         self.port, self.audience_id = free_port(), uuid.uuid4()
+        self.management_port = free_port()
         self._folder, self._issuer = folder, Issuer()
         # The view accepts the name, and then refuses to connect to its address.
         self.webhook_url = f"https://localhost:{self.port}/hidden"
@@ -97,7 +98,7 @@ class ViewEngine:
         options = {
             "data": self._folder / "data",
             "listen": f"127.0.0.1:{self.port}",
-            "management": f"127.0.0.1:{free_port()}",
+            "management": f"127.0.0.1:{self.management_port}",
             "tls-certificate": chain,
             "tls-key": key,
             "token-keys": self._folder / "keys.json",

@@ -26,6 +26,7 @@ TOPICS = {
     "docs/integrate/events.md#sender-keys": ("view_sender_key",),
     "docs/integrate/kafka.md": ("view_source",),
     "docs/run/alerts.md": ("view_alert", "view_webhook", "view_delivery"),
+    "docs/run/slow-cluster.md": ("view_load",),
     "docs/run/api.md": ("api_",),
     "docs/run/automation.md": ("device", "login", "webhook", "credential_rule", "api_credential_rule"),
     "docs/run/backups.md": ("backup", "cluster_back", "cluster_schedule"),

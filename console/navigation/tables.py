@@ -143,6 +143,7 @@ _MANAGE = (
         section=_SIZE,
         keywords="resize upgrade region",
     ),
+    NavPage("Speed and load", "view_load", _READ, section=_SIZE, keywords="slow bottleneck latency cpu"),
     NavPage("Memory and limits", "view_limits", _READ, also=("view_documents",), section=_SIZE),
     NavPage("Operations", "cluster_operations", _CLUSTERS),
     NavPage(

@@ -64,9 +64,14 @@ def list_links(request: HttpRequest, row: Any) -> list[tuple[str, str, bool]]:
         for action in ACTIONS
         if isinstance(row, action.model) and action.is_relevant(row) and not roles.isdisjoint(action.roles)
     ]
-    if isinstance(row, Organization) and OperatorRole.SUPPORT in roles and row.support_until and find_grant(row.pk):
-        pages.append(("Use support access", "tenants_organization_support_access", False))
-    return [(title, reverse(f"admin:{name}", args=[row.pk]), is_destructive) for title, name, is_destructive in pages]
+    links = [(title, reverse(f"admin:{name}", args=[row.pk]), is_destructive) for title, name, is_destructive in pages]
+    owner = row.organization if isinstance(row, Cluster) else row
+    may_support = isinstance(owner, Organization) and OperatorRole.SUPPORT in roles
+    if may_support and owner.support_until and find_grant(owner.pk):
+        links.append(
+            ("Use support access", reverse("admin:tenants_organization_support_access", args=[owner.pk]), False)
+        )
+    return links
 
 
 def _action_page(request: HttpRequest, object_id: UUID | str, action: OperatorAction) -> HttpResponse:

@@ -9,6 +9,7 @@ from typing import Any
 from provisioning.admin.rooms import format_cores, format_gib
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.cells import cell_of
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading
 from tenants.admin.display import badge
@@ -33,6 +34,7 @@ def describe_nodes(row: Cluster) -> dict[str, Any]:
     is_outdated = row.lifecycle != Lifecycle.RUNNING or len(reading.nodes) != row.size.nodes
     return {
         "reading": reading,
+        "measures_load": supports(row.release_id, Feature.LOAD_FIGURES),
         "node_columns": [title for title, _ in _COLUMNS.values()],
         "nodes": [
             (

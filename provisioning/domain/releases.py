@@ -59,6 +59,7 @@ class Feature(Enum):
     KEPT_EVALUATIONS = auto()  # an erasure by business key can leave the direct evaluations of decisions
     LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
+    LOAD_FIGURES = auto()  # its nodes measure their load, and name their bottleneck
     SEALING_KEY_FILE = auto()  # it reads new sealing keys while it runs, and reports which it needs
 
 
@@ -147,7 +148,13 @@ TABLE = (
         "1.9.0",
         EngineKind.OWN,
         data_format=7,
-        adds=(Feature.KEPT_EVALUATIONS, Feature.LIVE_REVOCATION, Feature.REPLICA_REBUILD, Feature.SEALING_KEY_FILE),
+        adds=(
+            Feature.KEPT_EVALUATIONS,
+            Feature.LIVE_REVOCATION,
+            Feature.REPLICA_REBUILD,
+            Feature.LOAD_FIGURES,
+            Feature.SEALING_KEY_FILE,
+        ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )

@@ -21,6 +21,8 @@ class ClusterReading(models.Model):
     read_at = models.DateTimeField(null=True)
     # Each node's `NodeFigures`, with its `cpu_millis`.
     nodes = models.JSONField(default=list)
+    # The `recent` load and the `periods` of all nodes together (`flowplane_shared.load`), and the `missing_nodes`.
+    load = models.JSONField(null=True)
     memory_mib = models.BigIntegerField(default=0)
     # Averages since the reading before. 1000 is one core.
     cpu_millis = models.BigIntegerField(default=0)

@@ -18,6 +18,7 @@ from django.db.models import F, Q, QuerySet, Sum
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
+from flowplane_shared.load import combine_days, combine_loads
 from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend, HasWarnings
 from provisioning.backends.engine.figures import NodeFigures
@@ -161,6 +162,8 @@ def _record(row: Cluster, found: list[NodeFigures]) -> None:
     now, last = database_now(), ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
     before = dict(enumerate(last.nodes))
     nodes = [asdict(node) | {"cpu_millis": _average_cpu(node, before.get(n, {}))} for n, node in enumerate(found)]
+    for node in nodes:
+        del node["load"]
     old, new = (_find_positions(row, each) for each in (last.nodes, nodes))
     records = sum(max(new.get(cell, 0) - position, 0) for cell, position in old.items() if position)
     seconds = max((now - (last.read_at or now)).total_seconds(), 1)
@@ -171,7 +174,21 @@ def _record(row: Cluster, found: list[NodeFigures]) -> None:
         "cpu_millis": sum(node["cpu_millis"] or 0 for node in nodes),
         "records_per_minute": round(records * 60 / seconds),
     }
+    figures["load"] = _combine_load(found, last.load, now.timestamp())
     ClusterReading.objects.update_or_create(cluster=row, defaults=figures)
+
+
+def _combine_load(found: list[NodeFigures], last: dict[str, Any] | None, now: float) -> dict[str, Any] | None:
+    loads = [node.load for node in found if node.load]
+    missing = [node_id for node_id, node in enumerate(found) if not node.load]
+    if not loads:
+        # The past may explain why no node answers any more.
+        return last and last | {"recent": None, "missing_nodes": []}
+    return {
+        "recent": asdict(combine_loads(load.recent for load in loads)),
+        "periods": list(map(asdict, combine_days((period for load in loads for period in load.periods), now))),
+        "missing_nodes": missing,
+    }
 
 
 def _find_positions(row: Cluster, nodes: list[dict[str, Any]]) -> dict[int, int]:

@@ -14,7 +14,9 @@ from prometheus_client import generate_latest
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from common.errors import NotFound
 from common.pools import NoSlot
+from flowplane_shared.load import Bottleneck
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 from provisioning.selectors import ClusterDetail
@@ -25,6 +27,13 @@ from tenants.actor import Actor
 
 STATES = ("running", "starting", "suspended", "deleting", "no_history", "unreachable")
 _JOB_STATES = ("ready", "activated", "retrying", "blocked")
+_LOAD = {
+    "command_ms": ("command_seconds", "Mean duration of a command on the slowest node", 1000),
+    "sync_ms": ("sync_seconds", "Mean duration of a write to the log on the slowest node", 1000),
+    "cpu_percent": ("cpu_ratio", "Share of a core that the busiest node has used", 100),
+    "cpu_wait_percent": ("cpu_wait_ratio", "Largest share of the time that a node has waited for a CPU", 100),
+    "refusal_count": ("recent_refusals", "Commands that a limit has refused", 1),
+}
 _CAPACITY = {
     "memory_size": ("node_memory_bytes", "Memory in use"),
     "memory_limit": ("node_memory_limit_bytes", "Memory that counts as full"),
@@ -88,6 +97,19 @@ def _read_figures(read: Callable[[str], Json]) -> Iterator[Metric]:
     yield from _describe_jobs(read("job-types")["items"])
     with suppress(NoView):  # an earlier release has all the rest
         yield from _describe_capacity(read("capacity"))
+    with suppress(NoView, NotFound):  # during an upgrade, a node of the earlier release may answer
+        yield from _describe_load(read("load"))
+
+
+def _describe_load(load: Json) -> Iterator[Metric]:
+    recent = load["recent"]
+    for member, (name, text, divisor) in _LOAD.items():
+        yield _one(name, f"{text}, in the last half minute", recent[member] / divisor)
+    kinds = {(kind.value,): kind == recent["bottleneck"] for kind in Bottleneck}
+    yield _by(["kind"], "bottleneck", "What slows the cluster down", kinds)
+    yield _one("unmeasured_nodes", "Nodes that the figures about load leave out", len(load["missing_nodes"]))
+    costs = {(it["process_id"],): it["cpu_ms"] / 1000 for it in load["processes"]}
+    yield _by(["process"], "process_cpu_seconds", "CPU time of the costliest processes in the last day", costs)
 
 
 def _describe_capacity(capacity: Json) -> Iterator[Metric]:

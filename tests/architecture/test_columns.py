@@ -314,6 +314,7 @@ REASONS = {
     "provisioning.ClusterKeys.authority": "the fingerprint of a certificate authority",
     "provisioning.ClusterKeys.configured_authority": "the fingerprint of a certificate authority",
     "provisioning.ClusterReading.nodes": "each node's status code, log server version, key ids, and use of resources",
+    "provisioning.ClusterReading.load": "durations, counts and our own codes of bottlenecks; no process or job type",
     "provisioning.ClusterReading.logs": "lines rebuilt from the engine's event names, codes and counts; no free text",
     "provisioning.SelfTest.results": "our own messages and the region’s, about a cluster that no team can use",
     "provisioning.KeptFigures.name": "constant defined in the code, or a month",

@@ -87,3 +87,9 @@ def test_no_route_lets_support_change_anything(resources, support, acorn):
             status = getattr(support, method)(address, **body).status_code
             assert status in (400, 403) if is_json else status != 500, (method, route.pattern, status)
     assert fingerprint_rows(acorn) == before
+
+
+def test_a_clusters_page_links_to_the_support_access_of_its_organization(support, cluster):
+    link = reverse("admin:tenants_organization_support_access", args=[cluster.organization_id])
+
+    assert link in support.get(page_of(cluster)).text

@@ -204,6 +204,12 @@ class Engine:
         self._tokens.undo_log.commit()
         return events
 
+    def take_process_id(self) -> str:
+        """Return the id of the process that has run the last step, or "" if none has since the last call."""
+        process_id = self._execution.last_process_id
+        self._execution.last_process_id = ""
+        return process_id
+
     def take_finished(self) -> list[FinishedInstance]:
         """Return the process instances that have ended since the last call."""
         finished = self._tokens.finished

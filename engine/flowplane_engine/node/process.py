@@ -25,6 +25,8 @@ from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens
 from flowplane_engine.node.gateway.access.revocations import Revocations
 from flowplane_engine.node.gateway.access.token_exchange import TokenExchange
 from flowplane_engine.node.management_server import ManagementServer
+from flowplane_engine.node.monitoring.command_times import CommandTimes
+from flowplane_engine.node.monitoring.load_meter import LoadMeter
 from flowplane_engine.node.monitoring.status import NodeStatus
 from flowplane_engine.node.moves.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.node.moves.fence import Fence
@@ -40,6 +42,7 @@ from flowplane_engine.node.routes.camunda7_routes import Camunda7Routes
 from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.node.routes.control_routes import ControlRoutes
 from flowplane_engine.node.routes.inbound_routes import InboundRoutes
+from flowplane_engine.node.routes.load_reports import LoadReports
 from flowplane_engine.node.routes.view_routes import ViewRoutes
 from flowplane_engine.node.server import RpcServer
 from flowplane_engine.node.server.http import HttpService
@@ -93,6 +96,7 @@ class NodeParts(NamedTuple):
     sharing: AccessSharing
     exchange: CellExchange | None
     rotation: KeyRotation
+    meter: LoadMeter
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -122,7 +126,8 @@ def connect_parts(
     journal = ChangeJournal(folder.path)
     verifier = _make_verifier(settings, revocations)
     throttle = StartThrottle(node)
-    handlers = throttle.wrap(node_handlers(node))
+    command_times = CommandTimes()
+    handlers = command_times.wrap(throttle.wrap(node_handlers(node)))
     authorize = verifier.authorize if verifier else None
     resources = ResourceMeter(node, folder.path)
     events = EventLog(node, waits_for_archive=bool(interval))
@@ -136,6 +141,7 @@ def connect_parts(
         Services(resources, serve_manual_steps(handlers, commands), entries, events, erasures),
     )
     throttle.find_lag_seconds = keeper.find_lag_seconds
+    meter = LoadMeter(node, folder.path, command_times, keeper.measure_own_lag)
     view = ViewHost(node, keeper, events, has_view=settings.has_view, audiences=audiences)
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     archive = CellArchive(node, versions, settings, view_data, erasures)
@@ -160,7 +166,7 @@ def connect_parts(
     camunda7 = Camunda7Routes(node, handlers, ask_view, view.presence, verifier, journal, otherwise=rest.route)
     http = ViewRoutes(
         view,
-        ControlRoutes(node, resources, handlers, view.runs_connectors, ask_view),
+        ControlRoutes(node, resources, handlers, view.runs_connectors, ask_view, LoadReports(node, meter.load)),
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,
@@ -185,16 +191,29 @@ def connect_parts(
     archive.on_replaced = fence.ask_now
     freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
     rotation = KeyRotation(node, settings.sealing_keys, entries, keeper.child)
-    status = NodeStatus(node, versions, archiver, view, freeze, access, rotation)
+    status = NodeStatus(node, versions, archiver, view, freeze, access, rotation, meter)
     management = ManagementServer([*status.routes, *backups.routes, *freeze.routes, *access.routes, *node.routes])
     return NodeParts(
-        node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, cells, rotation
+        node,
+        server,
+        management,
+        view,
+        keeper,
+        erasures,
+        archiver,
+        backups,
+        freeze,
+        fence,
+        sharing,
+        cells,
+        rotation,
+        meter,
     )
 
 
 async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
     """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
-    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, exchange, keys = parts
+    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing, exchange, *_ = parts
     await fence.start()
     await management.start(settings.management)
     await freeze.start()
@@ -211,7 +230,8 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
     viewing = asyncio.create_task(view.run())
     telling = asyncio.create_task(sharing.run())
-    rotating = asyncio.create_task(keys.run())
+    rotating = asyncio.create_task(parts.rotation.run())
+    measuring = asyncio.create_task(parts.meter.run())
     collecting = asyncio.create_task(collect_regularly())
     copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
@@ -227,6 +247,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
         releasing.cancel()
         collecting.cancel()
         rotating.cancel()
+        measuring.cancel()
         node.end_job_waits()
         await server.stop(GRACE_SECONDS)
         viewing.cancel()

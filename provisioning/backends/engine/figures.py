@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
+from typing import Any, NamedTuple
 
+from flowplane_shared.load import PERIOD_COUNT, LoadPeriod, read_period
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.losses import read_last_fault
 from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
@@ -23,6 +24,13 @@ class ViewStatus(StrEnum):
     PENDING = "pending"  # it is still reading, or another node's view is the active one
     CURRENT = "current"
     NO_SPACE = "no_space"
+
+
+class MeasuredLoad(NamedTuple):
+    """A node's load in the last half minute, and in the periods of the last day."""
+
+    recent: LoadPeriod
+    periods: list[LoadPeriod]
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,13 +60,14 @@ class NodeFigures:
     log_server_version: str | None = None
     is_log_server_outdated: bool = False
     sealing_key_ids: list[str] | None = None
+    load: MeasuredLoad | None = None
     view: ViewStatus = ViewStatus.UNUSED
     history_lost_at_ms: int | None = None
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
     """Return a node's figures. One request."""
-    response = client.request("GET", "status", timeouts=TIMEOUTS)
+    response = client.request("GET", "status?load=true", timeouts=TIMEOUTS)
     if response is None:
         return NodeFigures(NodeStatus.NO_RESPONSE)
     body = response.content
@@ -75,6 +84,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             sealing_key_ids=_key_ids(body.get("sealing_key_ids")),
             view=_read_view(body),
             history_lost_at_ms=read_last_fault(body),
+            load=_load(body.get("load")),
             led_partitions=_count_led(body),
             **{name: _number(body.get(name)) for name in same},
         )
@@ -97,6 +107,13 @@ def _count_led(body: dict[str, Any]) -> int | None:
     if not {"partitions", "node_id"} <= body.keys():
         return None
     return [partition["leader"] for partition in body["partitions"]].count(body["node_id"])
+
+
+def _load(value: Any) -> MeasuredLoad | None:
+    try:
+        return MeasuredLoad(read_period(value["recent"]), list(map(read_period, value["periods"][:PERIOD_COUNT])))
+    except (ValueError, LookupError, TypeError):
+        return None
 
 
 def _key_ids(value: object) -> list[str] | None:

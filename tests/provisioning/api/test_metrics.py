@@ -19,6 +19,15 @@ __all__ = ["view_engine"]
 pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 TARGETS = "/api/v1/metrics/targets"
+OF_LOAD = {
+    "bottleneck",
+    "command_seconds",
+    "sync_seconds",
+    "cpu_ratio",
+    "cpu_wait_ratio",
+    "recent_refusals",
+    "unmeasured_nodes",
+}
 
 
 @pytest.fixture
@@ -58,8 +67,12 @@ def test_a_running_cluster_has_its_figures(client, cluster, view_engine):
     assert {key: values[key] for key in expected} == expected
     assert sum(key[0] == "process_incidents" for key in values) == 13
     assert values["node_memory_bytes",] > 0
+    assert sum(value for key, value in values.items() if key[0] == "bottleneck") == 1
     Cluster.objects.update(release="1.6.0")
-    assert {key[0][:5] for key in values.keys() - scrape(client).keys()} == {"node_", "info"}
+    # The costliest processes appear only with the node's first sample.
+    lost = {key[0] for key in values.keys() - scrape(client).keys()} - {"process_cpu_seconds"}
+    assert lost >= OF_LOAD
+    assert {name[:5] for name in lost - OF_LOAD} == {"node_", "info"}
 
 
 def test_a_cluster_that_does_not_answer_says_why(client, alice, cluster):

@@ -78,6 +78,7 @@ class Execution:
         conditions: Conditions,
         ad_hoc: AdHocSubprocesses,
     ) -> None:
+        self.last_process_id = ""
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -143,6 +144,7 @@ class Execution:
                 if may_be_held and budgets.holds(instance):
                     self._postpone(instance, step)
                     continue
+                self.last_process_id = instance.element.process.id
                 self._do(instance, step)
                 if tokens.contexts:
                     self._effort = tokens.count_effort()

@@ -68,7 +68,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         served_jobs, kept_jobs: see `list_served` and `list_kept_in_cell` of `ReadyJobs`.
         freeze, quiet_for: `current` and `quiet_for` of `FreezeSwitch`.
         replaced_by: see `Node`.
-        shares_access: it has `Node.serve_access`.
+        shares_access, measures_load: it has `Node.serve_access`, and `Node.serve_load`.
         may_idle: it needs no heartbeats at the usual rate. Releases before 1.8.0 always do.
         is_whole: it serves, and knows of no damage or loss. Releases before 1.9.0 never say so.
     """
@@ -100,6 +100,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     may_idle: bool = False
     kept_jobs: frozenset[int] = frozenset()
     is_whole: bool = False
+    measures_load: bool = False
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

@@ -60,6 +60,7 @@ logger = logging.getLogger(__name__)
 _CALL_TOPIC: Final = "call"
 _VIEW_TOPIC: Final = "view"
 _ACCESS_TOPIC: Final = "access"
+_LOAD_TOPIC: Final = "load"
 _IDLE_CHECK_TICKS: Final = 5
 _MAX_PAUSE_SECONDS: Final = 2.0
 _LAST_RESPONSES_SECONDS: Final = 3.0
@@ -257,6 +258,13 @@ class ClusterNode(Node):
             raise NotLeader
         return await self._calls.request(peer.token, _VIEW_TOPIC, content, seconds)
 
+    async def call_load(self, node_id: int, seconds: float) -> bytes:
+        """See `Node`."""
+        peer = self._peers.alive.get(node_id)
+        if peer is None or not peer.measures_load:
+            raise NotLeader
+        return await self._calls.request(peer.token, _LOAD_TOPIC, b"", seconds)
+
     def list_access_peers(self) -> list[str]:
         """See `Node`."""
         peers = sorted(self._peers.alive.values(), key=lambda peer: (peer.node_id < self.layout.node_id, peer.node_id))
@@ -326,6 +334,8 @@ class ClusterNode(Node):
             handlers[_VIEW_TOPIC] = self.serve_view
         if self.serve_access is not None:
             handlers[_ACCESS_TOPIC] = self.serve_access
+        if self.serve_load is not None:
+            handlers[_LOAD_TOPIC] = self.serve_load
         try:
             async with (
                 self._calls.serving(handlers),
@@ -418,6 +428,7 @@ class ClusterNode(Node):
             quiet_for=self.freeze.quiet_for,
             replaced_by=self.replaced_by,
             shares_access=self.serve_access is not None,
+            measures_load=self.serve_load is not None,
             data=self._data.describe(),
             is_whole=self._is_whole,
             may_idle=self.idling.is_possible and not self._pauses_appends,

@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+import time
+from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
 from prometheus_client import CollectorRegistry, generate_latest
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4 as CONTENT_TYPE
 from prometheus_client.registry import Collector
+from prometheus_client.utils import floatToGoString
 
 from flowplane_engine.core.state.listings import count_waits
 from flowplane_engine.core.tables.instances import Incident
 from flowplane_engine.languages.defects import DEFECTS
 from flowplane_engine.node.view_host.start_throttle import find_deciding_lag
+from flowplane_engine.support.durations import BOUNDS, Durations, read_cpu_wait_seconds
+from flowplane_shared.load import Bottleneck
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from flowplane_engine.node.monitoring.load_meter import LoadMeter
     from flowplane_engine.node.partitions.node import Node
 
 __all__ = ["CONTENT_TYPE", "render"]
@@ -103,8 +109,45 @@ class _NodeCollector(Collector):
         yield CounterMetricFamily("flowplane_engine_expression_failures", text, value=DEFECTS.count)
 
 
-def render(node: Node, status: dict[str, Any]) -> bytes:
+class _LoadCollector(Collector):
+    def __init__(self, meter: LoadMeter) -> None:
+        self._meter = meter
+
+    def collect(self) -> Iterator[Metric]:
+        meter = self._meter
+        text = "How long this node's clients have waited for their commands"
+        yield _describe_durations("command_seconds", text, [meter.commands.durations])
+        text = "How long the log has taken to sync a batch on a majority of its servers"
+        yield _describe_durations("sync_seconds", text, [costs.syncs for costs in meter.costs])
+        counters = [
+            ("cpu_seconds", "CPU time of the thread that runs commands", time.thread_time()),
+            ("cpu_wait_seconds", "Time for which that thread has waited for a CPU", read_cpu_wait_seconds()),
+            ("client_refusals", "Commands of this node's clients that any limit refused", meter.commands.refusals),
+        ]
+        for name, text, value in counters:
+            yield CounterMetricFamily(f"flowplane_engine_{name}", text, value=value)
+        gauges = [
+            ("history_lag_seconds", "How far this node's view is behind; 0 for a standby", meter.read_lag()),
+            ("job_wait_seconds", "The longest wait of a ready job for a worker", meter.load.recent.job_wait_ms / 1000),
+        ]
+        for name, text, value in gauges:
+            yield GaugeMetricFamily(f"flowplane_engine_{name}", text, value=value)
+        text = "What has limited this node in the last half minute"
+        bottleneck = GaugeMetricFamily("flowplane_engine_bottleneck", text, labels=("kind",))
+        for kind in Bottleneck:
+            bottleneck.add_metric((kind,), kind is meter.load.recent.bottleneck)
+        yield bottleneck
+
+
+def _describe_durations(name: str, text: str, parts: list[Durations]) -> Metric:
+    counts = accumulate(map(sum, zip(*(part.counts for part in parts), strict=True)))
+    buckets = list(zip(map(floatToGoString, BOUNDS), counts, strict=True))
+    return HistogramMetricFamily(f"flowplane_engine_{name}", text, buckets, sum(part.seconds for part in parts))
+
+
+def render(node: Node, status: dict[str, Any], meter: LoadMeter) -> bytes:
     """Return all metrics."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(_NodeCollector(node, status))
+    registry.register(_LoadCollector(meter))
     return generate_latest(registry)

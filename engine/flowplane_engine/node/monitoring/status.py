@@ -5,6 +5,8 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.audit.access_routes import AccessRoutes
     from flowplane_engine.node.backup.archiving import Archiver
     from flowplane_engine.node.management_server import Query, Routes
+    from flowplane_engine.node.monitoring.load_meter import LoadMeter
     from flowplane_engine.node.moves.freeze_keeper import FreezeKeeper
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.view_host.host import ViewHost
@@ -40,7 +43,9 @@ class NodeStatus:
         freeze: FreezeKeeper,
         access: AccessRoutes,
         rotation: KeyRotation,
+        meter: LoadMeter,
     ) -> None:
+        self._meter = meter
         self._rotation = rotation
         self._freeze = freeze
         self._access = access
@@ -74,9 +79,13 @@ class NodeStatus:
             return json_response({"ready": True, "reason": shortage}, HTTPStatus.MULTIPLE_CHOICES)
         return json_response({"ready": True})
 
-    async def _get_status(self, _: Query) -> HttpResponse:
+    async def _get_status(self, query: Query) -> HttpResponse:
         failures = sum(replica.partition.counts.failures for replica in self._node.replicas.values())
-        return json_response(self.describe() | describe_use() | {"failed_commands": failures})
+        status = self.describe() | describe_use() | {"failed_commands": failures}
+        if query.get("load") == "true":
+            load = self._meter.load
+            status["load"] = msgspec.to_builtins({"recent": load.recent, "periods": load.periods})
+        return json_response(status)
 
     def describe(self) -> dict[str, Any]:
         """Return the node's status."""
@@ -145,7 +154,7 @@ class NodeStatus:
         # Only nodes that are scraped pay for the library.
         from flowplane_engine.node.monitoring.metrics import CONTENT_TYPE, render  # noqa: PLC0415
 
-        return HttpResponse(HTTPStatus.OK, render(self._node, self.describe()), CONTENT_TYPE)
+        return HttpResponse(HTTPStatus.OK, render(self._node, self.describe(), self._meter), CONTENT_TYPE)
 
     async def _take_snapshot(self, _: Query) -> HttpResponse:
         try:

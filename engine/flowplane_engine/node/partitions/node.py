@@ -68,6 +68,7 @@ class Node(ABC):
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
         serve_access: takes another node's revocations and journal entries.
+        serve_load: tells another node of this one's load.
         view_report: what this node tells the others of its view; None if it runs without views.
         replaced_by: the number of the placement that has replaced this copy of the cluster, or 0.
         has_diverged: this cell's logs have gone on without records that they once had.
@@ -111,6 +112,7 @@ class Node(ABC):
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_access: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.serve_load: Callable[[bytes], Awaitable[bytes]] | None = None
         self.view_report: ViewReport | None = None
         self.view_lag = ViewLag(
             lambda: [(replica.log, replica.snapshotting.viewed_position) for replica in self.replicas.values()],
@@ -305,6 +307,10 @@ class Node(ABC):
     def list_log_peers(self) -> dict[str, bool]:
         """Return the names of the other processes that have a log server, and whether each has `serve_access`."""
         return {}
+
+    async def call_load(self, node_id: int, seconds: float) -> bytes:
+        """Have `serve_load` of another node answer. Raises as `forward`."""
+        raise NotLeader
 
     async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
         """Have `serve_access` of one of them answer. Raises as `forward`."""

@@ -28,6 +28,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.state import State
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, StateUnreadable, Unavailable
 from flowplane_engine.node.partitions.capacity import Shortage
+from flowplane_engine.node.partitions.costs import Costs
 from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryInvalid, detach_item
 from flowplane_engine.node.partitions.finishing_commands import FINISHING_COMMANDS
 from flowplane_engine.node.partitions.group_commit import GroupCommit
@@ -127,6 +128,7 @@ class Partition:
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
+        self.costs = Costs()
         self.memory_limits = MemoryLimits(capacity.memory_limit_bytes)
         self.host: Host = StaticHost()
         self.cells = CellFacts()
@@ -296,6 +298,7 @@ class Partition:
         self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)
         savepoint = engine.take_savepoint()
+        cpu_before = time.thread_time()
         written_bytes = engine.written_bytes
         self.counts.commands += 1
         self._command_began_at = time.monotonic()
@@ -319,6 +322,8 @@ class Partition:
             raise StateUnreadable if is_unreadable else CommandFailed from None
         finally:
             self._capacity.note_growth(engine.written_bytes - written_bytes)
+            if process_id := engine.take_process_id():
+                self.costs.add_command(time.thread_time() - cpu_before, process_id)
 
     def report_failure(self, error: Exception, command: str) -> None:
         """Count and log an unforeseen exception, without its message."""

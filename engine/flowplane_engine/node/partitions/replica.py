@@ -21,6 +21,7 @@ from flowplane_engine.storage.log_writers import LogWriters
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import RecordWriter
 from flowplane_engine.storage.replay import Replay
+from flowplane_engine.support.durations import read_idle_clock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -123,8 +124,10 @@ class Replica:
             counts = (self.sent, self.received, self.known_partitions, self.freeze)
         try:
             for record in records:
+                began_at = read_idle_clock()
                 await self.log.append(record)
                 self._note_writer(self._writer.id)
+                self.partition.costs.syncs.add(max(read_idle_clock() - began_at, 0))
                 self.snapshotting.record_written(len(record))
         except LogDamaged:
             # Memory is the only place that still has everything. It is ahead of the log, and so is this position.

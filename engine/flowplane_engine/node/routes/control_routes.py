@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.rest.request import AskView
+    from flowplane_engine.node.routes.load_reports import LoadReports
     from flowplane_engine.node.server.http import HttpHead, Responder
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
 
@@ -81,10 +82,11 @@ class ControlRoutes:
         handlers: Handlers,
         runs_connectors: Callable[[], bool],
         view: AskView | None,
+        load: LoadReports,
     ) -> None:
         self._table = RouteTable(Dialect.VIEW, list_routes())
         self._node = node
-        self._parts = handlers, node, resources, runs_connectors, CancellationReporter(view)
+        self._parts = handlers, node, resources, runs_connectors, CancellationReporter(view), load
         node.cells.serve(_ROUTE_TOPIC, self._serve_cell)
         node.cells.serve(CAPACITY_TOPIC, partial(serve_capacity, node, resources))
         node.cells.serve(CHECK_TOPIC, partial(serve_check, node))
@@ -144,6 +146,12 @@ async def get_capacity(request: GatewayRequest) -> schemas.NodeCapacity:
     Unlike `limits`, it reads no instance, so you can poll it.
     """
     return await report_fullest(request.node, request.resources)
+
+
+@route("GET", "load", since=Since("1.9.0", "does not measure its load"))
+async def get_load(request: GatewayRequest) -> schemas.ClusterLoad:
+    """Read a cluster's bottleneck, and its load over the last day."""
+    return await request.load.report()
 
 
 @route("GET", "limits", spread=Spread.FIRST_CELL)

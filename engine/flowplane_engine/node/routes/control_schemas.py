@@ -1,4 +1,4 @@
-"""The requests and responses about limits, pauses and removals."""
+"""The requests and responses about load, limits, pauses and removals."""
 
 from typing import Annotated, NotRequired, TypeAlias, TypedDict
 
@@ -7,6 +7,7 @@ from msgspec import UNSET, UnsetType
 
 from flowplane_engine.protocol.messages import ResourceUse
 from flowplane_engine.protocol.types import Input, about
+from flowplane_shared.load import LoadPeriod
 
 _Megabytes: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about(nullable=True)] | UnsetType | None
 _Count: TypeAlias = _Megabytes
@@ -71,6 +72,24 @@ class NodeCapacity(TypedDict):
     disk_free_size: int
     shortages: list[str]
     missing_cells: NotRequired[list[int]]
+
+
+class ProcessCost(TypedDict):
+    """The CPU time that the nodes have spent on the steps of one process."""
+
+    process_id: str
+    cpu_ms: int
+
+
+class ClusterLoad(TypedDict):
+    """What the nodes of all cells have measured."""
+
+    explanation: Annotated[str, about("One sentence with the present bottleneck and its cure.")]
+    recent: Annotated[LoadPeriod, about("The last half minute.")]
+    period_seconds: int
+    periods: Annotated[list[LoadPeriod], about("The last day. A period in which no node ran is missing.")]
+    processes: Annotated[list[ProcessCost], about("The costliest processes of the last day.")]
+    missing_nodes: Annotated[list[int], about("The figures leave out these nodes, which are down or not upgraded.")]
 
 
 class LimitsWithUse(Limits):

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
+    from flowplane_engine.node.routes.load_reports import LoadReports
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
 
 
@@ -25,3 +26,4 @@ class GatewayRequest(Request):
     resources: ResourceMeter
     runs_connectors: Callable[[], bool]
     cancellations: CancellationReporter
+    load: LoadReports

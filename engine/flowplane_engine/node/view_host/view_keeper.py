@@ -120,6 +120,12 @@ class ViewKeeper:
             return self.child.lag.measure_curable()
         return max((report.lag_ms for report in self._node.list_peer_views().values() if report), default=0) / 1000
 
+    def measure_own_lag(self) -> float:
+        """Return the seconds by which this node's view is behind, or 0 if no client reads it."""
+        if self.is_here and self._is_needed and self.child.is_active:
+            return self.child.lag.measure()
+        return 0.0
+
     def wake(self) -> None:
         """Start the view, unless it runs."""
         if not self._is_needed:

@@ -52,7 +52,7 @@ class Schemas:
                 # The engine accepts the union's other types too, but only the first one is documented.
                 is_nullable = self._of_responses and kind.includes_none
                 return self._describe(kind.types[0]) | ({"nullable": True} if is_nullable else {})
-            case types.StructType() | types.TypedDictType():
+            case types.StructType() | types.TypedDictType() | types.DataclassType():
                 return self._keep(_name(kind.cls), self._describe_object(kind))
             case types.CollectionType():
                 limits = {"minItems": kind.min_length, "maxItems": kind.max_length}
@@ -71,11 +71,11 @@ class Schemas:
                 return {"type": name, "minimum": kind.ge, "maximum": kind.le}
         return _PLAIN[type(kind)]
 
-    def _describe_object(self, kind: types.StructType | types.TypedDictType) -> Json:
+    def _describe_object(self, kind: types.StructType | types.TypedDictType | types.DataclassType) -> Json:
         members = {field.encode_name: self._describe(field.type) for field in kind.fields}
         members = {name: member for name, member in members.items() if not member.get("internal")}
-        # A struct is written with its defaults.
-        is_whole = self._of_responses and isinstance(kind, types.StructType)
+        # A struct or a dataclass is written with its defaults.
+        is_whole = self._of_responses and not isinstance(kind, types.TypedDictType)
         required = [
             field.encode_name for field in kind.fields if (field.required or is_whole) and field.encode_name in members
         ]

@@ -1,0 +1,23 @@
+"""What a node keeps and tells of its load."""
+
+from __future__ import annotations
+
+import msgspec
+
+from flowplane_shared.load import LoadPeriod
+
+
+class NodeLoad(msgspec.Struct):
+    """One node's load. The names are workflow state, so only `recent` and `periods` may reach an operator.
+
+    Attributes:
+        recent: the last half minute.
+        costs: for the start of each period, the milliseconds of CPU of its costliest processes.
+        process_id, job_type: the process that has cost most in the last half minute, and the jobs that wait longest.
+    """
+
+    recent: LoadPeriod = LoadPeriod()
+    periods: list[LoadPeriod] = []
+    costs: dict[int, dict[str, int]] = {}
+    process_id: str = ""
+    job_type: str = ""

@@ -1,0 +1,165 @@
+"""A node's load over time, how that of several nodes adds up, and which bottleneck it shows.
+
+A period holds only numbers and one of our own codes, so the control plane may store it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, fields
+from enum import StrEnum
+from typing import Any, Final
+
+RECENT_SECONDS: Final = 30
+PERIOD_SECONDS: Final = 20 * 60
+PERIOD_COUNT: Final = 72
+_MAX_NUMBER: Final = 2**53
+
+_BUSY_PERCENT: Final = 70
+_STARVED_PERCENT: Final = 30
+_SMALL_SHARE_PERCENT: Final = 17
+_NOTICEABLE_PERCENT: Final = 5
+_SLOW_COMMAND_MS: Final = 100
+_SLOW_SYNC_MS: Final = 40
+# Paced starts keep the lag at about one second.
+_LAGGING_MS: Final = 900
+_LATE_JOB_MS: Final = 20_000
+
+
+class Bottleneck(StrEnum):
+    """What slows a cluster down. An earlier one may cause the signs of the later ones."""
+
+    CPU_WAIT = "cpu_wait"
+    COSTLY_MODEL = "costly_model"
+    SLOW_DISK = "slow_disk"
+    FULL_CORE = "full_core"
+    HISTORY = "history"
+    LIMIT = "limit"
+    WORKERS = "workers"
+    UNKNOWN = "unknown"
+    NONE = "none"
+
+
+@dataclass(frozen=True, slots=True)
+class LoadPeriod:
+    """Counts are sums. Every other figure is a mean over half a minute: the highest one, on any node.
+
+    `start` is in seconds since 1970. `costly_percent` is the part of `cpu_percent` that long commands have taken.
+    """
+
+    start: int = 0
+    command_count: int = 0
+    refusal_count: int = 0
+    command_ms: int = 0
+    sync_ms: int = 0
+    cpu_percent: int = 0
+    cpu_wait_percent: int = 0
+    costly_percent: int = 0
+    history_lag_ms: int = 0
+    job_wait_ms: int = 0
+    bottleneck: Bottleneck = Bottleneck.NONE
+
+
+_NUMBERS: Final = tuple(field.name for field in fields(LoadPeriod) if field.name != "bottleneck")
+_SENTENCES: Final = {
+    Bottleneck.CPU_WAIT: (
+        "A node waits for a CPU {load.cpu_wait_percent} % of the time, so it needs a size with a larger share of CPU, "
+        "or an operator has to take load off its machine."
+    ),
+    Bottleneck.COSTLY_MODEL: (
+        "Costly steps of {process} keep a node busy {load.costly_percent} % of the time, so its expressions, "
+        "decisions and loops need less data, or should move into a worker."
+    ),
+    Bottleneck.SLOW_DISK: (
+        "Writing to the log takes {load.sync_ms:,} ms, so an operator has to give the cluster a faster disk, or a "
+        "faster network if it has several nodes."
+    ),
+    Bottleneck.FULL_CORE: (
+        "A node is busy with ordinary work and cannot use a second core, so the cluster needs a size with more "
+        "partitions or cells."
+    ),
+    Bottleneck.HISTORY: (
+        "The history is {lag:,.1f} s behind, which delays searches and starts, so unless it is down or "
+        "rebuilding, it needs smaller variables, narrower searches, or a size with more CPU or cells."
+    ),
+    Bottleneck.LIMIT: (
+        "The cluster refuses commands at one of its limits, so it needs more free memory or disk, a higher limit, or "
+        "fewer requests at once."
+    ),
+    Bottleneck.WORKERS: "{jobs} wait {wait:,.0f} s for a worker, so they need more workers, or faster ones.",
+    Bottleneck.UNKNOWN: (
+        "Commands take {load.command_ms:,} ms although CPU, disk and history keep up, so an operator should check "
+        "the cluster's conditions and its network."
+    ),
+    Bottleneck.NONE: "The engine has no bottleneck, so look for delays in the workers, the clients or the network.",
+}
+
+
+def find_bottleneck(load: LoadPeriod) -> Bottleneck:
+    """Return what limits one node, from the figures of half a minute."""
+    is_slow = load.command_ms >= _SLOW_COMMAND_MS
+    is_busy = load.cpu_percent + load.cpu_wait_percent >= _BUSY_PERCENT
+    is_sync_slow = load.sync_ms >= _SLOW_SYNC_MS
+    # On a healthy machine, a node also waits a little, such as for its own view.
+    mostly_waits = load.cpu_wait_percent > max(2 * load.cpu_percent, _NOTICEABLE_PERCENT)
+    # A model that keeps a node's whole share of the CPU busy is the reason why the node waits for more.
+    is_starved = mostly_waits and load.costly_percent < _SMALL_SHARE_PERCENT
+    is_costly = 2 * load.costly_percent > max(load.cpu_percent, _NOTICEABLE_PERCENT)
+    is_slow_by_itself = is_slow and 3 * load.sync_ms < load.command_ms and load.history_lag_ms < _LAGGING_MS
+    # The log server waits for a CPU too, which looks like a slow disk.
+    waited_ms = load.cpu_wait_percent * RECENT_SECONDS * 10
+    is_slow_by_waiting = (is_slow or is_sync_slow) and 3 * waited_ms >= load.command_count * load.command_ms
+    signs = {
+        Bottleneck.CPU_WAIT: is_starved and (load.cpu_wait_percent >= _STARVED_PERCENT or is_slow_by_waiting),
+        Bottleneck.COSTLY_MODEL: is_costly and (is_busy or is_slow_by_itself),
+        Bottleneck.SLOW_DISK: is_sync_slow,
+        Bottleneck.FULL_CORE: is_busy and load.history_lag_ms < _LAGGING_MS,
+        Bottleneck.HISTORY: load.history_lag_ms >= _LAGGING_MS,
+        Bottleneck.LIMIT: load.refusal_count > 0,
+        Bottleneck.WORKERS: load.job_wait_ms >= _LATE_JOB_MS,
+        Bottleneck.UNKNOWN: is_slow,
+    }
+    return next((bottleneck for bottleneck, is_shown in signs.items() if is_shown), Bottleneck.NONE)
+
+
+def explain_load(load: LoadPeriod, process_id: str = "", job_type: str = "") -> str:
+    """Return one sentence with the bottleneck and its cure. The names are workflow state, and only for the team."""
+    return _SENTENCES[load.bottleneck].format(
+        load=load,
+        lag=load.history_lag_ms / 1000,
+        wait=load.job_wait_ms / 1000,
+        process=f"the process “{process_id}”" if process_id else "a process",
+        jobs=f"Jobs of the type “{job_type}”" if job_type else "Jobs",
+    )
+
+
+def combine_loads(loads: Iterable[LoadPeriod]) -> LoadPeriod:
+    """Return the load of several nodes, or of several moments in one period."""
+    parts = [LoadPeriod(), *loads]
+    numbers = {}
+    for name in _NUMBERS:
+        values: list[int] = [getattr(part, name) for part in parts]
+        numbers[name] = sum(values) if name.endswith("_count") else max(values)
+    return LoadPeriod(**numbers, bottleneck=min((part.bottleneck for part in parts), key=list(Bottleneck).index))
+
+
+def combine_days(periods: Iterable[LoadPeriod], now: float) -> list[LoadPeriod]:
+    """Return the periods of the last day in their order, each for all nodes. One that nobody measured is missing."""
+    by_start: dict[int, list[LoadPeriod]] = {start: [] for start in list_starts(now)}
+    for period in periods:
+        by_start.get(period.start, []).append(period)
+    return [combine_loads(parts) for parts in by_start.values() if parts]
+
+
+def list_starts(now: float) -> range:
+    """Return when the last day's periods have begun, ending with the current one."""
+    end = (int(now) // PERIOD_SECONDS + 1) * PERIOD_SECONDS
+    return range(end - PERIOD_COUNT * PERIOD_SECONDS, end, PERIOD_SECONDS)
+
+
+def read_period(content: Any) -> LoadPeriod:
+    """Return a period from JSON, without any text. Raises `ValueError`, `LookupError` or `TypeError`."""
+    numbers = {name: content[name] for name in _NUMBERS}
+    if not all(type(number) is int and 0 <= number <= _MAX_NUMBER for number in numbers.values()):
+        raise ValueError("A figure is not a number.")
+    return LoadPeriod(**numbers, bottleneck=Bottleneck(content["bottleneck"]))
