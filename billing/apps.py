@@ -6,7 +6,7 @@ class BillingConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows nothing of billing, write billing's mails."""
-        from billing.services import budget_evaluation  # noqa: PLC0415
+        from billing.services import budget_evaluation, terms_of_service  # noqa: PLC0415
         from billing.services.collecting import payment_mails  # noqa: PLC0415
         from billing.services.invoicing import hold_mails, invoice_mails  # noqa: PLC0415
         from billing.services.prices import price_mails  # noqa: PLC0415
@@ -16,3 +16,4 @@ class BillingConfig(AppConfig):
         invoice_mails.register_topics()
         payment_mails.register_topics()
         price_mails.register_topics()
+        terms_of_service.follow_new_organizations()

@@ -41,8 +41,8 @@ def require_below(limit: int, *, used: int, resource: str) -> None:
     """Raise `LimitReached` unless the limit allows one more resource."""
     if used >= limit:
         raise LimitReached(
-            f"Your plan includes {limit} {resource}, and you have reached that limit. Delete one, or request a larger "
-            "plan.",
+            f"Your plan includes {limit} {resource}, and you have reached that limit. Delete one, or see the page "
+            "“Plan” for a larger plan.",
             limit=limit,
             used=used,
         )
@@ -65,7 +65,8 @@ class Capacity:
         if not self.fits(more_mib):
             raise LimitReached(
                 f"Your plan includes {self.limit_mib:,} MiB of {self.resource}. You use {self.used_mib:,} MiB, and "
-                f"this needs {more_mib:,} MiB more. Shrink or delete a cluster, or ask an operator for a larger plan.",
+                f"this needs {more_mib:,} MiB more. Shrink or delete a cluster, or see the page “Plan” for a "
+                "larger plan.",
                 limit=self.limit_mib,
                 used=self.used_mib,
                 resource=f"{self.resource}_mib",

@@ -45,6 +45,24 @@ class InArrears(EntitlementExceeded):
     code = "in_arrears"
 
 
+class CardRequired(EntitlementExceeded):
+    """The plan requires a card and a billing address for anything that has a price."""
+
+    code = "card_required"
+
+
+class ApprovalRequired(EntitlementExceeded):
+    """The plan requires an operator's approval for anything that has a price."""
+
+    code = "approval_required"
+
+
+class TermsNotAccepted(EntitlementExceeded):
+    """The owner has to accept the terms of service first."""
+
+    code = "terms_not_accepted"
+
+
 class ProviderUnavailable(Temporary):
     """The payment provider gave no usable answer, so a request to it may or may not have had its effect."""
 

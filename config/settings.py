@@ -176,7 +176,7 @@ LOGIN_URL = "account_login"
 LOGIN_REDIRECT_URL = "/"
 ACCOUNT_ADAPTER = "tenants.auth.accounts.AccountAdapter"
 ACCOUNT_FORMS = {
-    "signup": "tenants.auth.forms.RestrictedSignupForm",
+    "signup": "console.forms.terms.TermsSignupForm",
     "add_email": "tenants.auth.forms.RestrictedAddEmailForm",
     "reset_password": "tenants.auth.forms.RestrictedResetPasswordForm",
 }

@@ -17,6 +17,7 @@ from django.utils import timezone
 from django.utils.functional import SimpleLazyObject
 
 from billing.selectors.arrears import load_arrears_notice
+from billing.selectors.service import find_rules
 from console.manual.topics import help_url
 from console.navigation.links import Link, Navigation
 from console.navigation.tables import ACCOUNT_TABS
@@ -109,6 +110,7 @@ def frame(request: HttpRequest) -> dict[str, Any]:
         "company": _company_sign_in(),
         "sign_up_domains": settings.SIGN_IN.sign_up_domains,
         "sign_up_refusal": partial(sign_up.form_refusal, request),
+        "service_rules": find_rules,
         "public_notices": public_notices,
         "has_mailbox": settings.MAILBOX_DIR is not None,
     }

@@ -11,6 +11,7 @@ class ProvisioningConfig(AppConfig):
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
         from provisioning.services.notifications import alert_mails, notice_mails  # noqa: PLC0415 - as above
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
+        from provisioning.services.sanctions import notices  # noqa: PLC0415 - as above
         from provisioning.workflows import task_mails  # noqa: PLC0415 - as above
         from tenants.services import closures  # noqa: PLC0415 - as above
 
@@ -20,4 +21,5 @@ class ProvisioningConfig(AppConfig):
         mails.register_topic()
         actions.register_topic()
         closures.register_topic()
+        notices.register_topics()
         sizes.NAME_LOADERS.append(lambda: load_display_names()["plan_type"])

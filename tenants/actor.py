@@ -9,7 +9,7 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import NotPermitted
-from tenants.errors import BeingClosed, OrganizationSuspended
+from tenants.errors import DEBT_REASON, BeingClosed, OrganizationSuspended
 from tenants.limits import KEPT_WHILE_LIMITED, Limits
 from tenants.roles import API_SCOPES, KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, PERMISSIONS, OperatorRole, Permission
 
@@ -87,6 +87,11 @@ class Actor:
         """Raise `NotPermitted` for the first of these permissions that the actor lacks."""
         for permission in sorted(permissions):
             self.require(permission)
+
+    @property
+    def is_suspended_for_debt(self) -> bool:
+        """Whether paying would lift the organization's suspension."""
+        return self.suspension_reason == DEBT_REASON
 
     @property
     def sees_only_tasks(self) -> bool:

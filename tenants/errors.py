@@ -135,14 +135,20 @@ class NameTaken(Conflict):
     code = "name_taken"
 
 
+# The reason of a suspension or closure for debt, which payment lifts. No operator can give this one.
+DEBT_REASON = "An invoice has stayed unpaid after several reminders."
+
+
 class OrganizationSuspended(NotPermitted):
-    """An operator has suspended the organization."""
+    """The organization is suspended, by an operator or for an unpaid invoice."""
 
     code = "organization_suspended"
 
     @classmethod
     def because(cls, reason: str) -> OrganizationSuspended:
-        """Return the error with the operator's reason."""
+        """Return the error with its reason, and with who can lift the suspension."""
+        if reason == DEBT_REASON:
+            return cls(f"This organization is suspended. {reason} Paying on the page “Payment” lifts that.")
         return cls(f"An operator has suspended this organization, and only an operator can lift that. Reason: {reason}")
 
 

@@ -12,6 +12,7 @@ class Permission(StrEnum):
     ORGANIZATION_UPDATE = "organization:update"
     ORGANIZATION_TRANSFER = "organization:transfer"
     ORGANIZATION_CLOSE = "organization:close"
+    PLAN_WRITE = "plan:write"
     SIGN_IN_WRITE = "sign_in:write"
     MEMBERS_READ = "members:read"
     MEMBERS_WRITE = "members:write"
@@ -96,7 +97,9 @@ _ADMIN = (
 )
 
 # A session from the organization's identity provider lacks these, so that the provider cannot lock the owner out.
-OWNER_ONLY = frozenset({Permission.ORGANIZATION_TRANSFER, Permission.ORGANIZATION_CLOSE, Permission.SIGN_IN_WRITE})
+OWNER_ONLY = frozenset(
+    {Permission.ORGANIZATION_TRANSFER, Permission.ORGANIZATION_CLOSE, Permission.SIGN_IN_WRITE, Permission.PLAN_WRITE}
+)
 
 PERMISSIONS: dict[Role, frozenset[Permission]] = {
     Role.OWNER: _ADMIN | OWNER_ONLY,
@@ -160,12 +163,14 @@ VIEW_SCOPES = frozenset(
         Permission.TASKS_MANAGE,
     }
 )
-# A suspended organization's members can still read, pay, and grant or revoke support access.
+# A suspended organization's members can still read, pay, choose a cheaper plan, and grant or revoke support access.
 KEPT_WHILE_SUSPENDED = (
-    _VIEWER | _BILLING | {Permission.AUDIT_READ, Permission.WEBHOOKS_READ, Permission.ORGANIZATION_UPDATE}
+    _VIEWER
+    | _BILLING
+    | {Permission.AUDIT_READ, Permission.WEBHOOKS_READ, Permission.ORGANIZATION_UPDATE, Permission.PLAN_WRITE}
 )
 # Its engines are stopped and will not start again, so a closing organization has no workflows to show.
-KEPT_WHILE_CLOSING = KEPT_WHILE_SUSPENDED - {Permission.WORKFLOWS_READ}
+KEPT_WHILE_CLOSING = KEPT_WHILE_SUSPENDED - {Permission.WORKFLOWS_READ, Permission.PLAN_WRITE}
 SUPPORT_ACCESS = frozenset({Permission.ORGANIZATION_READ, Permission.CLUSTERS_READ, Permission.WORKFLOWS_READ})
 
 

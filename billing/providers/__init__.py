@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from django.conf import settings
 
+from billing.providers import stripe_amounts
 from billing.providers.base import PaymentProvider
 from common.errors import Conflict
 
@@ -11,6 +12,11 @@ from common.errors import Conflict
 def has_provider() -> bool:
     """Return whether invoices are paid with money. Only then can an organization be in arrears."""
     return settings.STRIPE is not None
+
+
+def is_worth_collecting(amount: int, currency: str) -> bool:
+    """Return whether an amount would be charged. A smaller one is written off."""
+    return amount >= (stripe_amounts.find_minimum(currency) if has_provider() else 1)
 
 
 def load_provider() -> PaymentProvider:

@@ -95,6 +95,9 @@ class PaymentProvider(Protocol):
     def keep_newest_card(self, customer_id: str) -> Card | None:
         """Return the customer's newest card, and remove the others."""
 
+    def remove_card(self, card_id: str) -> None:
+        """Take a card from its customer."""
+
     def list_charges(self, customer_id: str) -> list[CardPayment]:
         """Return every charge that was ever prepared for an invoice of this customer."""
 

@@ -157,6 +157,11 @@ class StripeProvider:
         return Card(methods[0].id, label)
 
     @_calling()
+    def remove_card(self, card_id: str) -> None:
+        """A detached card cannot be charged or attached again."""
+        self._api.payment_methods.detach(card_id)
+
+    @_calling()
     def list_charges(self, customer_id: str) -> list[CardPayment]:
         """A list is always current, unlike a search."""
         intents = self._api.payment_intents.list(

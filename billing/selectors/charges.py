@@ -66,7 +66,7 @@ def load_payment_overview(actor: Actor) -> PaymentOverview:
     now = database_now()
     return PaymentOverview(
         takes_cards=has_provider(),
-        card=payer.card_label if payer and not payer.is_elsewhere else "",
+        card=payer.card_label if payer and payer.has_card else "",
         cost_centre=account.reference if account else "",
         open_invoices=[_describe(invoice, payer, now) for invoice in unpaid],
     )
@@ -92,7 +92,7 @@ def _find_stop(invoice: Invoice, payer: Payer | None) -> ChargeStop | None:
     counted = [row for row in invoice.payments.all() if row.outcome == PaymentOutcome.SUCCEEDED]
     if any(row.method == PaymentMethod.CARD or row.reverses for row in counted):
         return ChargeStop.REOPENED
-    if not payer or not payer.card_id or payer.is_elsewhere:
+    if not payer or not payer.has_card:
         return ChargeStop.NO_CARD
     # A card that is entered again gets a new try, but its attempts go on counting.
     attempts = [row for row in list_card_payments(invoice, PaymentKind.PAYMENT) if row.reference == payer.card_label]

@@ -24,7 +24,7 @@ from tenants.services.federation.identity_providers import are_providers_allowed
 _PAGES = frozenset(
     {
         *("account_logout", "sso_discover", "sso_login", "sso_callback", "sso_metadata", "healthz", "readyz"),
-        *("console:home", "console:organization_switch", "console:manual", "console:closure"),
+        *("console:home", "console:organization_switch", "console:manual", "console:closure", "console:plans"),
         *("console:cluster_live", "console:form_frame", "console:form_session"),
     }
 )

@@ -27,6 +27,7 @@ TABS = {
         "tenants.Domain",
         "tenants.Credential",
         "tenants.Closure",
+        "provisioning.SanctionCase",
         "billing.LimitException",
         "provisioning.Announcement",
     ),
@@ -54,7 +55,7 @@ TABS = {
         "billing.ExchangeRate",
         "billing.NumberSeries",
     ),
-    "Catalogue": ("provisioning.Size", "billing.Plan", "billing.PriceBook", "billing.Coupon"),
+    "Catalogue": ("provisioning.Size", "billing.Plan", "billing.PriceBook", "billing.Coupon", "billing.ServiceRules"),
     "Audit": (
         "tenants.AuditEvent",
         "tenants.OutgoingMail",

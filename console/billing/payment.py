@@ -16,7 +16,8 @@ from billing.selectors.charges import list_payments, load_payment_overview
 from billing.services.collecting import cards, checkouts
 from common.errors import Conflict
 from console.navigation import organization_url
-from console.views.common import organization_page
+from console.views.common import call_and_redirect, organization_page
+from provisioning.services import buying
 from tenants.actor import Actor
 from tenants.paging import parse_page
 
@@ -57,6 +58,15 @@ def pay_now(request: HttpRequest, actor: Actor) -> HttpResponse:
 def enter_card(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Send the browser to Stripe's page for a new card."""
     return _AfterCommit(partial(_forward_to_stripe, request, actor, cards.start_card_setup))
+
+
+@require_POST
+@organization_page
+def remove_card(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Remove the card."""
+    success = "The card is removed. Pay any further invoice with “Pay now”, or add a card."
+    remove = partial(buying.remove_card, actor=actor)
+    return call_and_redirect(request, remove, success, organization_url(actor, "billing_payment"))
 
 
 def _forward_to_stripe(request: HttpRequest, actor: Actor, start: Callable[..., str]) -> HttpResponse:

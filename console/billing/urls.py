@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from console.billing import budgets, details, downloads, invoices, payment, prices, usage
+from console.billing import budgets, details, downloads, invoices, payment, plans, prices, usage
 
 urlpatterns: list[URLPattern] = [
     path("usage", usage.usage, name="usage"),
@@ -12,7 +12,11 @@ urlpatterns: list[URLPattern] = [
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
     path("payment", payment.payment_page, name="billing_payment"),
     path("payment/card", payment.enter_card, name="billing_card"),
+    path("payment/card/remove", payment.remove_card, name="billing_card_remove"),
     path("payment/pay", payment.pay_now, name="billing_pay"),
+    path("plans", plans.public_plans, name="plans"),
+    path("plan", plans.plan_page, name="plan"),
+    path("plan/change", plans.plan_change, name="plan_change"),
     path("budget", budgets.budget_page, name="budget"),
     path("budget/edit", budgets.budget_edit, name="budget_edit"),
     path("budget/simulation", budgets.budget_simulation, name="budget_simulation"),

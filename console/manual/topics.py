@@ -12,6 +12,7 @@ TOPICS = {
     "docs/billing/budgets.md": ("budget", "cluster_sleep"),
     "docs/billing/invoices.md": ("invoice", "billing_details"),
     "docs/billing/payments.md": ("billing_pay", "billing_card"),
+    "docs/billing/plans.md": ("plan",),
     "docs/billing/prices.md": ("billing_prices",),
     "docs/billing/usage.md": ("usage",),
     "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),

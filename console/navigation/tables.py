@@ -198,12 +198,16 @@ _ACTIVITY = (
     NavPage("Operations", "operations", _CLUSTERS, also=("operation",)),
     NavPage("Webhooks", "webhooks", Permission.WEBHOOKS_READ, also=("webhook",)),
 )
+_SETTINGS = (
+    NavPage("Settings", "organization", Permission.ORGANIZATION_READ, keywords="support"),
+    NavPage("Plan", "plan", Permission.ORGANIZATION_READ, keywords="limits terms subscription"),
+)
 ORGANIZATION_TABS = (
     NavTab("Clusters", _FLEET),
     NavTab("Billing", _MONEY),
     NavTab("Access", _ACCESS),
     NavTab("Activity", _ACTIVITY),
-    NavTab("Settings", (NavPage("Settings", "organization", Permission.ORGANIZATION_READ, keywords="plan support"),)),
+    NavTab("Settings", _SETTINGS),
 )
 
 _SECURITY = (

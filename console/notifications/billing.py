@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 from django.urls import reverse
 from django.utils import timezone
@@ -62,5 +63,22 @@ def arrears(actor: Actor) -> Iterator[Notification]:
     if (notice := load_arrears_notice(actor.organization)) and not notice.lacks_details:
         url = organization_url(actor, "billing_payment") if Permission.BILLING_READ in actor.permissions else ""
         mark, verb = ("stops", "cannot") if notice.is_restricted else ("waits", "will not be able to")
-        detail = f"This organization {verb} create clusters until the invoice is paid. Existing clusters keep working."
+        detail = f"This organization {verb} {notice.barred} until the invoice is paid. {notice.outlook}"
+        if actor.is_suspended_for_debt:
+            detail = "This organization is suspended until the invoice is paid."
         yield Notification(f"arrears/{notice.restricted_from}/{mark}", "An invoice is overdue", mark, url, detail)
+
+
+def describe_new_terms(actor: Actor, rules: Any) -> Notification:
+    """Ask the owner to accept the present terms."""
+    url = organization_url(actor, "plan")
+    detail = f"Version {rules.terms_version}"
+    return Notification(f"terms/{rules.terms_version}", "Read and accept the terms of service", "waits", url, detail)
+
+
+def describe_unused(_actor: Actor, case: Any) -> Notification:
+    """Name a free cluster that will be suspended or deleted."""
+    fate, remedy = ("deleted", "Resume") if case.has_suspended else ("suspended", "Use")
+    title = f"The unused cluster “{case.cluster}” will be {fate}"
+    url = reverse("console:cluster", args=[case.cluster_id])
+    return Notification(f"unused/{case.pk}/{case.stage}", title, "waits", url, f"{remedy} it to keep it.")

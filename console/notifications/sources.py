@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import timedelta
+from typing import Any
 
+from django.db.models import QuerySet
 from django.urls import reverse
 from django.utils import timezone
 from django.utils.timesince import timeuntil
 
+from billing.selectors.service import query_unaccepted_rules
 from console.labels import operation_title
 from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
@@ -18,8 +21,10 @@ from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
 from provisioning.selectors.alerts import list_subscriptions_with_work
 from provisioning.selectors.maintenance import list_announced
+from provisioning.selectors.sanctions import query_unused
 from provisioning.selectors.service_notices import current_notices
 from tenants.actor import Actor
+from tenants.joint_reads import read_together
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials
 from tenants.services.departures import departures_of
@@ -98,10 +103,29 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
             yield Notification(f"{key}/expired", f"{name} has expired", "stops", url, at=expires_at)
 
 
-def _departures(actor: Actor) -> Iterator[Notification]:
-    if row := departures_of(actor).filter(created_at__gt=timezone.now() - SHOWN_FOR).order_by("created_at").last():
-        title, text = f"{row.email} has left", "Hand over or revoke the tasks and credentials of former members."
-        yield Notification(f"departure/{row.pk}", title, "waits", reverse("console:departures"), text, row.created_at)
+def _query_last_departure(actor: Actor) -> QuerySet[Any]:
+    return departures_of(actor).filter(created_at__gt=timezone.now() - SHOWN_FOR).order_by("-created_at")[:1]
+
+
+def _describe_departure(_actor: Actor, row: Any) -> Notification:
+    title, text = f"{row.email} has left", "Hand over or revoke the tasks and credentials of former members."
+    return Notification(f"departure/{row.pk}", title, "waits", reverse("console:departures"), text, row.created_at)
+
+
+# These need one query each, and share a statement, because every page asks for its notifications.
+_JOINT_SOURCES: tuple[
+    tuple[Callable[[Actor], QuerySet[Any]], Callable[[Actor, Any], Notification], Permission], ...
+] = (
+    (_query_last_departure, _describe_departure, Permission.MEMBERS_WRITE),
+    (query_unaccepted_rules, billing.describe_new_terms, Permission.PLAN_WRITE),
+    (query_unused, billing.describe_unused, Permission.CLUSTERS_READ),
+)
+
+
+def _read_joint_sources(actor: Actor) -> Iterator[Notification]:
+    queries = {describe: query(actor) for query, describe, needed in _JOINT_SOURCES if needed in actor.permissions}
+    for describe, rows in zip(queries, read_together(*queries.values()), strict=True):
+        yield from (describe(actor, row) for row in rows)
 
 
 # Each source, with the permission that its reader needs.
@@ -113,7 +137,6 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_failed_backups, Permission.CLUSTERS_READ),
     (_pending_maintenance, Permission.CLUSTERS_READ),
     (_expiring_credentials, Permission.CREDENTIALS_READ),
-    (_departures, Permission.MEMBERS_WRITE),
     (billing.arrears, Permission.ORGANIZATION_READ),
     (billing.fired_thresholds, Permission.BILLING_READ),
     (billing.price_increases, Permission.BILLING_READ),
@@ -124,4 +147,5 @@ SOURCES: tuple[tuple[Source, Permission], ...] = (
 def notifications_for(actor: Actor) -> list[Notification]:
     """Return what still lasts, and then what has happened, the newest first."""
     found = [it for source, permission in SOURCES if permission in actor.permissions for it in source(actor)]
+    found += _read_joint_sources(actor)
     return sorted(found, key=lambda it: (it.at is not None, -it.at.timestamp() if it.at else 0))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from uuid import UUID
 
@@ -11,8 +12,11 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from billing.entitlements import count_free_organizations
+from billing.selectors.service import find_rules
+from billing.services.terms_of_service import accept_for_account
 from common.errors import ControlPlaneError, NotFound
 from console.forms import OrganizationForm, SessionForm
+from console.forms.terms import TermsField
 from console.views.common import call_service, no_store, status_of, user_page
 from console.views.organization import member_limit
 from tenants import auth, selectors, services
@@ -45,7 +49,12 @@ def organization_new(request: HttpRequest, actor: Actor) -> HttpResponse:
     if getattr(request.user, "closes_at", None):
         return redirect("console:account_close")
     form = OrganizationForm(request.POST or None)
+    # An account from company sign-in has seen no sign-up form.
+    if (rules := find_rules()) and getattr(request.user, "terms_version", "") != rules.terms_version:
+        form.fields["terms_version"] = TermsField(rules)
     if form.is_valid():
+        if version := form.cleaned_data.get("terms_version"):
+            accept_for_account(actor=replace(actor, organization_id=None), version=version)
         create = partial(
             services.create_organization,
             actor=actor,

@@ -14,6 +14,7 @@ from provisioning.admin import (
     plans,
     price_books,
     revenue,
+    service,
     waves,
 )
 
@@ -30,5 +31,6 @@ __all__ = [
     "plans",
     "price_books",
     "revenue",
+    "service",
     "waves",
 ]

@@ -20,6 +20,7 @@ from provisioning.models import ClusterReading, FleetUpgrade, Installation, Oper
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.monitoring.survey import load_survey
 from provisioning.policy.kinds import RELEASE_CHANGES
+from provisioning.selectors.sanctions import is_open_without_rules
 from tenants.admin.display import list_of
 
 BUSIEST_ROWS = 50
@@ -36,6 +37,7 @@ def overview() -> dict[str, Any]:
         "cluster_count": sum(region.cluster_count for region in regions),
         "regions": [(region, status.region_badges(region, survey.regions.get(region.pk, {}))) for region in regions],
         "stale_installation": Installation.objects.exclude(stale_since=None).first(),
+        "is_open_without_rules": is_open_without_rules(),
         "tax_advice": tax_sources.list_advice(timezone.now()),
         "busiest": _list_busiest(SHOWN_ROWS),
     }

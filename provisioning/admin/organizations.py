@@ -15,6 +15,7 @@ from django.utils.text import capfirst
 
 from billing.entitlements import plan_of
 from billing.models import Invoice, LimitException, Subscription
+from billing.selectors.service import find_acceptance, is_approved
 from provisioning.admin.actions import SuspensionFilter
 from provisioning.admin.rooms import format_gib
 from provisioning.models import Cluster, Operation
@@ -32,7 +33,7 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
 
     list_display = ("label", "owner", "members", "clusters", "memory", "disk", "created_at")
     list_filter = (SuspensionFilter, "created_at")
-    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits", "regions", "related")
+    readonly_fields = ("id", "created_at", "clusters", "memory", "disk", "limits", "terms", "regions", "related")
     fields = ("name", *readonly_fields)
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Organization]:
@@ -73,6 +74,14 @@ class OrganizationUsageAdmin(people.OrganizationAdmin):
     def disk(self, row: Any) -> str:
         """Return the total disk space of all clusters."""
         return format_gib(row.disk_mib)
+
+    def terms(self, row: Organization) -> str:
+        """Return which terms of service it has accepted, and whether it is approved."""
+        accepted = find_acceptance(row.pk)
+        text = (
+            f"Accepted version {accepted.version} on {accepted.accepted_at:%Y-%m-%d}." if accepted else "None accepted."
+        )
+        return f"{text} An operator has approved it." if is_approved(row.pk) else text
 
     def regions(self, row: Organization) -> str:
         """Return the regions to which it is confined, and those that are reserved for it."""

@@ -58,7 +58,7 @@ class PlanForm(ChangeForm):
 class PlanAdmin(OperatorAdmin):
     """Plans and their limits."""
 
-    list_display = ("name", "slug", *LIMITS)
+    list_display = ("name", "slug", *LIMITS, "is_offered", "requirement")
     ordering = ("max_clusters",)
     form = PlanForm
     may_add = may_change = may_delete = True

@@ -24,6 +24,8 @@ from billing.pricing.periods import Period
 from billing.selectors.budgets import list_organizations_over_budget
 from billing.selectors.payments import list_organizations_in_arrears
 from billing.selectors.revenue import NO_REGION, RegionRevenue, compute_cost, find_region_costs, sum_revenue
+from billing.selectors.service import find_rules
+from billing.selectors.uncollectable import sum_uncollectable
 from provisioning.models import Region, Size
 from provisioning.monitoring.revenue import find_kept
 from tenants.admin.base import OperatorAdmin
@@ -74,6 +76,9 @@ def overview(month: str | None, *, is_fresh: bool) -> dict[str, Any]:
     now = database_now()
     period = min(Period.parse(month), Period.at(now)) if month else Period.at(now)
     regions, computed_at = (None if is_fresh else find_kept(period)) or (sum_revenue(period, now), None)
+    charged: Counter[str] = sum((region.amounts for region in regions.values()), Counter())
+    lost = sum_uncollectable(period, computed_at or now)
+    is_deducted = find_rules() is not None
     return {
         "computed_at": computed_at,
         "title": f"Revenue in {period.month:%B %Y}",
@@ -81,7 +86,10 @@ def overview(month: str | None, *, is_fresh: bool) -> dict[str, Any]:
         "is_present": period == Period.at(now),
         "currency": settings.BILLING_CURRENCY,
         "meter_titles": METER_TITLES.values(),
-        "total": _format_amounts(sum((region.amounts for region in regions.values()), Counter())),
+        "total": _format_amounts(charged - lost.doubtful - lost.written_off if is_deducted else charged),
+        "is_deducted": is_deducted,
+        "doubtful": _format_amounts(lost.doubtful),
+        "written_off": _format_amounts(lost.written_off),
         "rows": _build_rows(regions, period, computed_at or now),
         "over_budget": [
             (

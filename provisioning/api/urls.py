@@ -4,7 +4,19 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from provisioning.api import archives, backups, budgets, closures, files, former, maintenance, moves, sleep, views
+from provisioning.api import (
+    archives,
+    backups,
+    budgets,
+    buying,
+    closures,
+    files,
+    former,
+    maintenance,
+    moves,
+    sleep,
+    views,
+)
 from provisioning.api.audit import AuditDownloadView, AuditEventsView
 from provisioning.api.costs import ClusterCostView
 from provisioning.api.departures import DeparturesView, DepartureView, SettlementView
@@ -21,6 +33,10 @@ urlpatterns = [
     path("audit-events.csv", AuditDownloadView.as_view()),
     path("billing/budget/simulation", budgets.BudgetSimulationView.as_view()),
     path("billing/budget/answer", budgets.BudgetAnswerView.as_view()),
+    path("billing/card", buying.CardView.as_view()),
+    path("billing/offer", buying.PublicOfferView.as_view()),
+    path("billing/plan", buying.PlanView.as_view()),
+    path("billing/terms", buying.TermsView.as_view()),
     path("catalogue", views.CatalogueView.as_view(), name="catalogue"),
     path("departures", DeparturesView.as_view()),
     path("departures/<uuid:departure_id>", DepartureView.as_view()),

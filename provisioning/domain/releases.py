@@ -25,6 +25,7 @@ class Feature(Enum):
 
     REPLICATION = auto()  # several nodes and partitions, and rolling restarts
     LOG_ARCHIVE = auto()
+    ACTIVITY = auto()  # a node says whether it is in use
     REST = auto()
     VIEW = auto()
     NODE_LIST = auto()  # a token for the view may list the nodes
@@ -149,6 +150,7 @@ TABLE = (
         EngineKind.OWN,
         data_format=7,
         adds=(
+            Feature.ACTIVITY,
             Feature.KEPT_EVALUATIONS,
             Feature.LIVE_REVOCATION,
             Feature.REPLICA_REBUILD,

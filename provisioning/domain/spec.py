@@ -471,16 +471,26 @@ class ObservedCluster:
 
 
 @dataclass(frozen=True, slots=True)
+class ObservedActivity:
+    """Whether a cell has running instances or start timers, and a number that changes with any other use."""
+
+    has_work: bool
+    issued_keys: int
+
+
+@dataclass(frozen=True, slots=True)
 class ObservedUsage:
     """A cluster's started instances by hour since 1970, as one of its nodes has them.
 
     Attributes:
         inherited: the part of `started` that the timeline got from its backup. None if the node does not know it.
+        activity: None before release 1.9.0.
     """
 
     timeline: int
     started: Mapping[int, int]
     inherited: Mapping[int, int] | None
+    activity: ObservedActivity | None = None
 
 
 @dataclass(frozen=True, slots=True)

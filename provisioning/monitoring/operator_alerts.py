@@ -55,6 +55,7 @@ from provisioning.models import (
     Orphan,
     Region,
     Release,
+    SanctionCase,
 )
 from provisioning.monitoring import capacity, installation, kept, keys, stores
 from provisioning.policy.kinds import RELEASE_CHANGES, SIDE_KINDS
@@ -433,6 +434,7 @@ OPERATOR_ALERTS = {
     ),
     "broker": OperatorAlert("Redis unusable", Installation, _if(lambda: bool(workqueue.find_broker_problem()))),
     "closures": OperatorAlert("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
+    "cases": OperatorAlert("Cases stuck", SanctionCase, lambda rows: rows.filter(waiting_since__lt=Now() - 2 * _DAY)),
     "notice": OperatorAlert("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
     "payments": OperatorAlert("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
     "drafts": OperatorAlert("Held draft invoices", Invoice, select_for_operators),

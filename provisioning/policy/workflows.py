@@ -21,7 +21,7 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, since: str, lack: 
     if refusal := release_refusal(situation.release, since, lack):
         return refusal
     if situation.is_suspended_by_operator:
-        return EngineNotRunning("An operator has suspended this cluster, so it does not show its workflows.")
+        return EngineNotRunning("This cluster or its organization was suspended, so it does not show its workflows.")
     if situation.lifecycle is not Lifecycle.RUNNING:
         return EngineNotRunning("This cluster is suspended. Resume it to see and change its workflows.")
     if not has_endpoint:

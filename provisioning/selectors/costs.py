@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from uuid import UUID
 
-from django.db.models import Count, QuerySet
+from django.db.models import Count, Exists, OuterRef, QuerySet
 
 from billing.entitlements import Capacity
 from billing.enums import Meter
@@ -15,8 +15,9 @@ from billing.pricing.estimates import CurrentPrices, Footprint
 from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.resource_costs import RunningCost, list_running_costs
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Size
+from provisioning.models import Cluster, Size, SleepState
 from provisioning.selectors.quota import ClusterQuota, cluster_quota
+from provisioning.selectors.sleep import TEMPORARY_REASONS
 from tenants.actor import Actor
 
 
@@ -95,6 +96,28 @@ def estimate_change(row: Cluster, before: Footprint | None, after: Footprint | N
     others = _load_others(row.organization_id, row.pk)
     amounts = prices.estimate_month(before, others), prices.estimate_month(after, others)
     return CostChange(prices, *amounts, runs_afterwards=bool(after and after.is_running))
+
+
+def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
+    """Return each cluster's footprint. One that will resume without anybody's request counts as running."""
+    is_asleep = Exists(SleepState.objects.filter(cluster=OuterRef("pk"), reason__in=TEMPORARY_REASONS))
+    rows = Cluster.objects.for_organization(organization_id).counted().select_related("size")
+    return {
+        row.pk: Footprint(
+            row.size_id,
+            row.size.total_disk_mib,
+            is_running=row.lifecycle == Lifecycle.RUNNING or row.resumes_when_lifted or row.is_asleep,
+        )
+        for row in rows.annotate(is_asleep=is_asleep)
+    }
+
+
+def estimate_organization(organization_id: UUID, prices: CurrentPrices | None) -> int:
+    """Return what an average month of the organization's clusters costs at these prices, with fee and minimum."""
+    if prices is None:
+        return 0
+    charges = prices.list_charges(list(load_standing_footprints(organization_id).values()))
+    return max(prices.prices.commitment, sum(charge.amount for charge in charges))
 
 
 def _load_others(organization_id: UUID, cluster_id: UUID | None) -> list[Footprint]:

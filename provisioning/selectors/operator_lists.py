@@ -11,7 +11,16 @@ from django.db.models import OuterRef, Prefetch, QuerySet, Subquery, prefetch_re
 from billing.models import Invoice, Payment
 from billing.selectors.payments import load_payment_states
 from common.errors import InvalidRequest, NotFound
-from provisioning.models import Announcement, Cluster, FleetUpgrade, Operation, Region, SelfTest, WaveMember
+from provisioning.models import (
+    Announcement,
+    Cluster,
+    FleetUpgrade,
+    Operation,
+    Region,
+    SanctionCase,
+    SelfTest,
+    WaveMember,
+)
 from provisioning.selectors.clusters import with_operation
 from provisioning.selectors.operations import operations_across_organizations
 from tenants.actor import Actor
@@ -88,3 +97,4 @@ INVOICES = OperatorList(lambda: Invoice.objects.select_related("credits"), compl
 AUDIT_EVENTS = OperatorList(AuditEvent.objects.all, time_field="at")
 FLEET_UPGRADES = OperatorList(FleetUpgrade.objects.all)
 WAVE_MEMBERS = OperatorList(lambda: WaveMember.objects.select_related("maintenance"))
+CASES = OperatorList(SanctionCase.objects.all)

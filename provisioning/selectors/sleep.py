@@ -26,6 +26,10 @@ TEMPORARY_REASONS = (SleepReason.CALENDAR, SleepReason.BUDGET_AT_NIGHT, SleepRea
 # In the changes of the operations with which an operator's suspension begins and ends. They overrule no sleep.
 OPERATOR_SUSPENSION = "suspended_by_operator"
 CLOSURE_SUSPENSION = "organization_closing"
+DEBT_SUSPENSION = "suspended_for_debt"
+# Likewise, when a suspended cluster runs only for the backup before its deletion.
+LAST_BACKUP = "runs_for_last_backup"
+_IMPOSED = (OPERATOR_SUSPENSION, CLOSURE_SUSPENSION, DEBT_SUSPENSION, LAST_BACKUP)
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,11 +96,17 @@ def is_asleep(state: SleepState, cluster: Cluster, overruled_at: datetime | None
 def find_overruled_at(cluster: Cluster) -> datetime | None:
     """Return when a person or a program last started or suspended the cluster. An undone deletion does neither."""
     operations = Operation.objects.filter(Q(kind=OperationKind.CREATE) | Q(changes__has_key="lifecycle"))
-    is_imposed = Q(actor_kind=PrincipalKind.SYSTEM) | Q(changes__has_any_keys=(OPERATOR_SUSPENSION, CLOSURE_SUSPENSION))
+    is_imposed = Q(actor_kind=PrincipalKind.SYSTEM) | Q(changes__has_any_keys=_IMPOSED)
     requested = operations.exclude(is_imposed).filter(cluster=cluster)
     deletions = (OperationKind.DELETE, OperationKind.UNDO_DELETION)
     latest: datetime | None = requested.exclude(kind__in=deletions).aggregate(at=Max("created_at"))["at"]
     return latest
+
+
+def runs_for_last_backup(cluster: Cluster) -> bool:
+    """Return whether the cluster was started only for the backup before its deletion."""
+    latest = cluster.operations.filter(changes__has_key="lifecycle").order_by("spec_generation", "created_at").last()
+    return cluster.lifecycle == Lifecycle.RUNNING and latest is not None and LAST_BACKUP in latest.changes
 
 
 def list_development_clusters(actor: Actor) -> list[Cluster]:

@@ -31,6 +31,7 @@ from provisioning.policy.kinds import declaration_of
 from provisioning.services.backups import request_backup
 from provisioning.services.operations import Changes, make_due, make_due_beside, open_operation, supersede_operations
 from provisioning.services.rollouts import plan_interruption
+from provisioning.services.validating import spending
 from provisioning.services.validating.validation import (
     ChangeValidator,
     ValidatedChange,
@@ -64,6 +65,9 @@ def apply_change(
         change = _validate_instead_of_rollout(row, validator)
     else:
         change = validator(row)
+    # Cancelling only returns to what was admitted before.
+    if requested is not Change.ROLL_BACK:
+        spending.check_change(actor, row, change.kind, change.fields, change.changes)
     return save_change(actor, row, change)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime
 from uuid import UUID, uuid4
 
@@ -30,11 +31,11 @@ REHEARSAL_FAILED = UpgradeFailed.code
 
 
 @transaction.atomic
-def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operation:
+def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "", despite_suspension: bool = False) -> Operation:
     """Start a restore test: create a temporary copy from a backup, time it until it is healthy, then delete it.
 
     The copy has no credentials and does not count toward the plan's limit, so an organization may run only one at a
-    time. With a `release`, it rehearses a fleet upgrade.
+    time. With a `release`, it rehearses a fleet upgrade. `despite_suspension` needs the organization's lock.
 
     Raises:
         NotFound: no such backup in the organization.
@@ -44,7 +45,8 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operati
         InMaintenance: the backup's region is in maintenance, so recovery time cannot be measured.
     """
     actor.require(policy.permission_for_backup(policy.BackupUse.TEST))
-    lock_unless_suspended(actor.organization)
+    if not despite_suspension:
+        lock_unless_suspended(actor.organization)
     rows = Backup.objects.for_actor(actor).filter(pk=backup_id)
     region_id = rows.values_list("cluster__region_id", flat=True).first()
     if region_id is None:
@@ -52,7 +54,10 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operati
     require_capacity(region_id, actor.organization)
     locked = rows.select_for_update(of=("self",), no_key=True)
     backup = locked.select_related("cluster__size", "cluster__region", "release").get()
-    policy.enforce(policy.backup_refusal(policy.BackupUse.TEST, read.load_backup_situation(backup)))
+    situation = read.load_backup_situation(backup)
+    if despite_suspension:
+        situation = replace(situation, is_suspended_by_operator=False)
+    policy.enforce(policy.backup_refusal(policy.BackupUse.TEST, situation))
     require_labels_of(backup, backup.cluster.region)
     row = _build_copy(backup)
     if release:

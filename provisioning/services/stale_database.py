@@ -14,7 +14,7 @@ from django.db.models.functions import Cast, Extract, Greatest, Now
 from billing.services.invoicing.numbers import hold_numbers
 from provisioning.domain.enums import OPEN_STATES, OperationKind, PauseReason, StepKind
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Installation, Move, Orphan, Region
+from provisioning.models import Cluster, Installation, Move, Orphan, Region, SanctionCase
 from provisioning.services.operations import open_operation, supersede_operations
 from tenants import audit
 from tenants import selectors as tenancy_read
@@ -181,6 +181,8 @@ def acknowledge(*, actor: Actor) -> None:
     row = Installation.objects.select_for_update().get(pk=1)
     if row.stale_since:
         closures.restart_windows()
+        # The database may lack a bank transfer or a hold, so each case repeats its notice and its time.
+        SanctionCase.objects.exclude(due_at=None).update(notice_key="", noticed_at=None, due_at=Now())
     row.stale_since = None
     row.save(update_fields=["stale_since"])
     audit.record(actor, action="operator.installation.acknowledged", target=row)

@@ -54,6 +54,8 @@ class ClosureAdmin(OperatorAdmin):
 
     def requested_by(self, row: Closure) -> str:
         """Say who can undo it."""
+        if row.is_for_debt:
+            return "The service rules, for an unpaid debt"
         return "An operator" if row.is_by_operator else "The customer"
 
     @admin.display(description="see also")

@@ -27,7 +27,7 @@ _WRITERS: dict[str, tuple[OperatorRole, ...]] = {
     "": (),
     "logout": (OperatorRole.VIEWER,),
     "password_change": (OperatorRole.VIEWER,),
-    "action_": (OperatorRole.SUPPORT, OperatorRole.FLEET),  # each action narrows this
+    "action_": (OperatorRole.SUPPORT, OperatorRole.FLEET, OperatorRole.BILLING),  # each action narrows this
     "billing_": (OperatorRole.BILLING,),
     "billing_limitexception_": (OperatorRole.SUPPORT, OperatorRole.BILLING),
     "provisioning_": (OperatorRole.FLEET,),

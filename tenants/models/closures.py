@@ -65,6 +65,11 @@ class Closure(models.Model):
         return "organization" if self.organization_id else "account"
 
     @property
+    def is_for_debt(self) -> bool:
+        """Whether Flowplane itself has begun it. No person has, so it has no requester."""
+        return self.is_by_operator and not self.requester_id
+
+    @property
     def subject_id(self) -> uuid.UUID:
         """The id of the organization or the user."""
         return cast(uuid.UUID, self.organization_id or self.account_id)

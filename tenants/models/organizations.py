@@ -10,6 +10,7 @@ from django.db import models
 from django.db.models import F, Q
 from django.db.models.functions import Lower, Now
 
+from tenants.errors import DEBT_REASON
 from tenants.limits import Limits
 from tenants.models.users import User, second_factors_of
 from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_MEMBER_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
@@ -23,7 +24,7 @@ class Organization(models.Model):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
-    # Empty unless an operator has suspended it.
+    # Empty unless it is suspended: by an operator, or with `DEBT_REASON` for its debt.
     suspension_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
     support_until = models.DateTimeField(null=True, editable=False, verbose_name="support access until")
     support_sees_variables = models.BooleanField(default=False, db_default=False, editable=False)
@@ -43,6 +44,11 @@ class Organization(models.Model):
     def __str__(self) -> str:
         # For operators, who see organizations of the same name. Members read `name`.
         return f"{self.name} ({str(self.pk)[:6]})"
+
+    @property
+    def is_suspended_for_debt(self) -> bool:
+        """Whether paying would lift its suspension."""
+        return self.suspension_reason == DEBT_REASON
 
 
 class OwnedByOrganization(models.Model):

@@ -67,6 +67,8 @@ def undo(actor: Actor, subject: Organization | User) -> None:
         raise Conflict("There is no closure to undo.")
     if closure.state != ClosureState.SCHEDULED:
         raise Conflict("The undo window has ended, so this closure can no longer be undone.")
+    if closure.is_for_debt and actor.kind is not PrincipalKind.OPERATOR:
+        raise NotPermitted("This organization is being closed for its debt. Paying on the page “Payment” undoes that.")
     if closure.is_by_operator and actor.kind is not PrincipalKind.OPERATOR:
         raise NotPermitted(f"An operator is closing this {closure.kind}, and only an operator can undo that.")
     closure.delete()

@@ -381,8 +381,9 @@ def _require_below_limit(actor: Actor, audience_id: UUID | None, limit: int | No
         return
     used = _live(actor, audience_id).count()
     if used >= allowed:
+        advice = " The page “Plan” has your plan’s limits." if audience_id else ""
         raise EntitlementExceeded(
-            f"The limit of {allowed} credentials has been reached. Revoke one that you no longer need.",
+            f"The limit of {allowed} credentials has been reached. Revoke one that you no longer need.{advice}",
             limit=allowed,
             used=used,
         )

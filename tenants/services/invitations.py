@@ -315,7 +315,7 @@ def require_seat(organization: Organization, member_limit: MemberLimit, *, pendi
     if used >= limit:
         raise EntitlementExceeded(
             f"The organization's plan includes {limit} members and all seats are used, including open invitations. "
-            "Remove a member or an invitation, or ask an operator for a larger plan.",
+            "Remove a member or an invitation, or see the page “Plan” for a larger plan.",
             limit=limit,
             used=used,
         )

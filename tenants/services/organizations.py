@@ -23,7 +23,7 @@ from tenants.services.former_members import bar_member
 from tenants.services.grants import end_lapsed_grants
 from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
-# For higher layers. It is sent with the `organization`, in its scope, once it has its owner.
+# For higher layers. It is sent with the `actor` and the `organization`, in its scope, once it has its owner.
 organization_created = Signal()
 
 
@@ -45,7 +45,7 @@ def create_organization(*, actor: Actor, name: str, count_free: CountFree) -> Or
         audit.record(
             actor, action="organization.created", target=organization, changes={"name": (None, organization.name)}
         )
-        organization_created.send(Organization, organization=organization)
+        organization_created.send(Organization, organization=organization, actor=actor)
     return organization
 
 

@@ -19,10 +19,11 @@ from tenants.roles import Role
 CountFree = Callable[[UUID], int]
 
 
-def set_managers_barred(organization_id: UUID, *, is_barred: bool) -> None:
+def set_managers_barred(organization_id: UUID, *, is_barred: bool, spares_admins: bool = False) -> None:
     """Keep a locked organization's owner and admins from owning another, or end that. Needs the system role."""
     if is_barred:
-        managers = Membership.objects.for_organization(organization_id).filter(role__in=(Role.OWNER, Role.ADMIN))
+        roles = (Role.OWNER,) if spares_admins else (Role.OWNER, Role.ADMIN)
+        managers = Membership.objects.for_organization(organization_id).filter(role__in=roles)
         users = User.objects.filter(pk__in=managers.values("user"))
         users = users.exclude(suspended_organization_ids__contains=[organization_id])
     else:
@@ -31,6 +32,11 @@ def set_managers_barred(organization_id: UUID, *, is_barred: bool) -> None:
     users.update(
         suspended_organization_ids=Func(F("suspended_organization_ids"), Value(organization_id), function=function)
     )
+
+
+def free_limit_of(user: User) -> int:
+    """Return how many organizations on the free plan a user may own."""
+    return settings.FREE_ORGANIZATIONS if user.max_free_organizations is None else user.max_free_organizations
 
 
 @contextmanager
@@ -48,14 +54,15 @@ def within_ownership_limit(actor: Actor, user_id: UUID, count_free: CountFree) -
         if user.closes_at:
             raise BeingClosed.of("account")
         raise OrganizationSuspended(
-            "You cannot create an organization while one that you have managed is suspended. Ask an operator."
+            "You cannot create an organization while one that you have managed is suspended. Pay what it owes, if "
+            "anything, or ask an operator."
         )
-    limit = settings.FREE_ORGANIZATIONS if user.max_free_organizations is None else user.max_free_organizations
+    limit = free_limit_of(user)
     used = count_free(user_id)
     yield
     if count_free(user_id) <= max(limit, used):
         return
-    advice = "Ask an operator for a larger plan or a higher limit."
+    advice = "See the page “Plan” for a larger plan, or ask an operator for a higher limit."
     if str(user_id) != actor.principal_id:
         raise EntitlementExceeded(f"This member cannot own another organization on the free plan. {advice}")
     raise EntitlementExceeded(

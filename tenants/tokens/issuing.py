@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound, Temporary
 from tenants.actor import Actor
 from tenants.cluster_scopes import CLUSTER_SCOPES
-from tenants.errors import InvalidClient, InvalidScope, InvalidTarget
+from tenants.errors import DEBT_REASON, InvalidClient, InvalidScope, InvalidTarget
 from tenants.models import Audience, Credential, CredentialSecret
 from tenants.roles import VIEW_SCOPES, Permission
 from tenants.scoping import scope
@@ -170,6 +170,8 @@ def _sign(
     kid, now, suspension = found
     if suspension == CLOSING:
         raise InvalidClient("This client's organization is being closed.")
+    if suspension == DEBT_REASON:
+        raise InvalidClient("This client's organization is suspended until it has paid. The console says more.")
     if suspension:
         raise InvalidClient("An operator has suspended this client's organization. The console says why.")
     issued_at = int(now.timestamp())

@@ -37,6 +37,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("put", "/api/v1/billing/budget"): {"amount": 50_000},
     ("post", "/api/v1/billing/budget/answer"): {"clusters": []},
     ("patch", "/api/v1/billing/account"): {"legal_name": "Acorn Ltd"},
+    ("post", "/api/v1/billing/plan"): {"plan": "team"},
+    ("post", "/api/v1/billing/terms"): {"version": "1"},
     ("post", "/api/v1/billing/coupons"): {"code": "WELCOME20"},
     ("post", "/api/v1/webhooks"): WEBHOOK | {"name": "more"},
     ("patch", "/api/v1/webhooks/<uuid:hook_id>"): {"name": "renamed"},

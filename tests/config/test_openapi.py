@@ -17,6 +17,7 @@ from drf_spectacular.settings import spectacular_settings
 from drf_spectacular.validation import validate_schema
 from rest_framework.test import APIClient
 
+from billing.models import Plan
 from config.web.openapi import OPERATOR_API
 from console import urls as console_urls
 from provisioning import services
@@ -33,6 +34,7 @@ from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
+from tests.service.market import turn_rules_on
 from tests.sign_in.saml_provider import make_provider
 
 # Serves the document itself.
@@ -139,6 +141,9 @@ def test_responses_match_their_schemas(
         if address.endswith("/export"):
             continue  # a ZIP file: see tests/closing
         with rolled_back():
+            if address.endswith(("/billing/offer", "/billing/plan")):
+                turn_rules_on()
+                Plan.objects.update(is_offered=True)
             if address.endswith("/closure"):
                 close(client, ORGANIZATION, "Acorn")
                 close(client, ACCOUNT, alice.user.email)

@@ -19,7 +19,7 @@ from billing.models import (
 )
 from billing.services.collecting.receivables import take_in_invoices
 from provisioning import services
-from provisioning.models import Announcement, Channel, Cluster
+from provisioning.models import Announcement, Channel, Cluster, SanctionCase
 from provisioning.services import access, stale_database
 from tenants import services as tenancy
 from tenants.db_time import database_now
@@ -80,6 +80,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     RegionCost.objects.create(region=cluster.region_id, month=NOVEMBER.month, fixed=100, memory=10, storage=1)
     Announcement.objects.create(text="Hello")
     OperatorToken.objects.create(owner=alice.user, name="old", roles=[], digest="old", expires_at=database_now())
+    SanctionCase.objects.create(organization=alice.organization, cluster=cluster)
     make_closure()
     make_closure()
     stale_database.advance_sequence()

@@ -19,6 +19,8 @@ from tenants.roles import Permission
 
 # The provider's event usually announces a new card. If it is lost, a check after this time finds the card.
 SETUP_TIME = timedelta(minutes=10)
+# While a suspended debtor is at the provider's page, it is checked this often, so that its return needs no event.
+SUSPENDED_INTERVAL = timedelta(seconds=20)
 
 
 def start_card_setup(*, actor: Actor, return_url: str) -> str:
@@ -32,9 +34,22 @@ def start_card_setup(*, actor: Actor, return_url: str) -> str:
     payer = ensure_payer(actor=actor, provider=provider)
     url = provider.start_card_setup(payer.customer_id, return_url)
     with transaction_of(actor):
-        payers.update(due_at=Least("due_at", Now() + SETUP_TIME))
+        wait = SUSPENDED_INTERVAL if actor.is_suspended_for_debt else SETUP_TIME
+        payers.update(due_at=Least("due_at", Now() + wait), setup_started_at=Now())
         audit.record(actor, action="card.setup_started", target=payer)
     return url
+
+
+@transaction.atomic
+def withdraw_card(*, actor: Actor) -> None:
+    """Stop charging the card, and let the clock process remove it at the provider. Raises `Conflict`."""
+    actor.require(Permission.BILLING_WRITE)
+    payers = Payer.objects.for_organization(actor.organization)
+    payer = payers.select_for_update().first()
+    if payer is None or not payer.has_card:
+        raise Conflict("This organization has no card.")
+    payers.update(removed_card_id=payer.card_id, due_at=Now())
+    audit.record(actor, action="card.removed", target=payer, changes={"card": (payer.card_label, None)})
 
 
 @transaction.atomic

@@ -9,6 +9,7 @@ import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
+from uuid import UUID
 
 from django.db import transaction
 from django.db.models.functions import Now
@@ -18,10 +19,11 @@ from billing.models import Payer, Payment, ProviderEvent
 from billing.providers import has_provider, load_provider
 from billing.providers.base import PaymentProvider, ProviderAccount
 from billing.selectors.balances import query_balances
-from billing.services.collecting.cards import record_card
+from billing.services.collecting.cards import SUSPENDED_INTERVAL, record_card
 from billing.services.collecting.charges import PENDING_INTERVAL, InvoiceCollector
 from billing.services.collecting.checkouts import review_checkout
 from billing.services.collecting.payers import ELSEWHERE, has_left_live_mode, link_payer, recount_test_payments
+from tenants.errors import DEBT_REASON
 from tenants.scoping import scope
 
 logger = logging.getLogger(__name__)
@@ -31,6 +33,8 @@ BATCH = 20
 LEASE = timedelta(minutes=5)
 # This finds what no event has announced.
 CHECK_INTERVAL = timedelta(days=1)
+# How long a member may take to enter a card.
+SETUP_WATCH = timedelta(hours=1)
 # How soon a corrected key is noticed.
 ELSEWHERE_INTERVAL = timedelta(hours=1)
 # Stripe repeats an event for three days, and an operator can send it again for 30.
@@ -62,6 +66,26 @@ def collect_due(*, now: datetime) -> None:
         if account is None:
             # The provider is down or the key is invalid, which is the same for everyone.
             return  # type: ignore[unreachable]  # `_noting` swallows the error.
+
+
+def compare_now(*, organization_id: UUID, now: datetime) -> bool:
+    """Bring one organization up to date with the provider, and return whether all of that worked. No transaction."""
+    if not has_provider():
+        return True
+    provider = load_provider()
+    payers = Payer.objects.for_organization(organization_id)
+    payer = payers.first()
+    errors: list[str] = []
+    with _noting(errors, payer or Payer(organization_id=organization_id)):
+        account = provider.identify()
+        # A restored database may lack the customer, and with it a payment.
+        if payer is None and (customer_id := provider.find_customer(organization_id, "")):
+            fields = {"customer_id": customer_id, **account._asdict()}
+            payer, _ = payers.get_or_create(organization_id=organization_id, defaults=fields)
+        if payer:
+            due_at = _collect(provider, account, payer, now, errors)
+            payers.filter(due_at__gt=due_at).update(due_at=due_at)
+    return not errors
 
 
 @contextmanager
@@ -104,13 +128,16 @@ def _collect(
             ended_id = payer.checkout_id
     # A customer that was deleted at the provider has no card, but its charges can still be refunded or disputed.
     card = provider.keep_newest_card(customer_id) if customer_id else None
+    if card and card.id == payer.removed_card_id:
+        provider.remove_card(card.id)
+        card = None
     charges = provider.list_charges(customer_id) if customer_id else []
     link_payer(payer=payer, account=account, customer_id=customer_id or payer.customer_id, charges=charges)
     record_card(payer=payer, card=card, now=now)
     if payer.origin != account:
         # A web process with another key has just linked the payer.
         return now + LEASE
-    due_times: list[datetime | None] = [now + (PENDING_INTERVAL if payer.checkout_id else CHECK_INTERVAL)]
+    due_times: list[datetime | None] = [now + _choose_interval(payer, now)]
     # The provider knows a charge by its month, and a month's payments belong to its last invoice.
     invoices = query_balances().filter(organization=payer.organization_id, replacements=None).order_by("month")
     # Their documents say that there is nothing to pay, even before the allocation is booked.
@@ -122,6 +149,13 @@ def _collect(
                 payers.filter(checkout_id=ended_id).update(checkout_id="", checkout_invoice=None)
                 due_times.append(now)
     return now + LEASE if errors else min(filter(None, due_times))
+
+
+def _choose_interval(payer: Payer, now: datetime) -> timedelta:
+    is_entering_card = payer.setup_started_at is not None and now < payer.setup_started_at + SETUP_WATCH
+    if (payer.checkout_id or is_entering_card) and payer.organization.suspension_reason == DEBT_REASON:
+        return SUSPENDED_INTERVAL
+    return PENDING_INTERVAL if payer.checkout_id else CHECK_INTERVAL
 
 
 @transaction.atomic

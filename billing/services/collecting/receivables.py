@@ -8,18 +8,20 @@ from typing import Any
 from uuid import UUID
 
 from django.db import transaction
+from django.db.models.functions import Now, TruncDate
 
 from billing.enums import PaymentMethod
 from billing.models import BillingAccount, Invoice, Payer, Payment, Receivable
 from billing.providers import has_provider, load_provider
-from billing.selectors.balances import query_balances
+from billing.selectors.balances import query_balances, query_unpaid
 from billing.selectors.charges import has_pending_charge
 from billing.services.collecting.payments import TOO_SMALL, build_payment, describe_payment, find_overdue_time
-from billing.services.invoicing.numbers import try_lock_invoices
+from billing.services.invoicing.numbers import lock_invoices, try_lock_invoices
 from tenants import audit
 from tenants.actor import SYSTEM
 
 BATCH = 500
+GIVEN_UP = "Closed without payment"
 
 
 def take_in_invoices(*, now: datetime) -> int:
@@ -47,6 +49,19 @@ def take_in_invoices(*, now: datetime) -> int:
         )
         Payer.objects.filter(organization__in=organization_ids).update(due_at=now)
     return len(documents)
+
+
+@lock_invoices()
+def write_off_overdue(*, organization_id: UUID) -> None:
+    """Give up the overdue invoices of an organization that was closed for its debt."""
+    overdue = query_unpaid().filter(organization=organization_id, due_on__lt=TruncDate(Now()))
+    save_automatic_payments(
+        [
+            build_payment(invoice, PaymentMethod.WRITE_OFF, invoice.balance, GIVEN_UP)
+            for invoice in overdue.prefetch_related("payments")
+            if not has_pending_charge(invoice)
+        ]
+    )
 
 
 def save_automatic_payments(payments: list[Payment]) -> None:

@@ -11,7 +11,7 @@ from django.urls import reverse
 
 from billing.models import Invoice
 from billing.pricing.holds import HoldReason
-from billing.providers import has_provider
+from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.recipients import load_recipients
 from billing.selectors.tax_sources import advise_on_unset_sources
@@ -62,7 +62,7 @@ def _find_draft(queued: OutgoingMail) -> mail.MailTopic | None:
     draft = Invoice.objects.select_related("organization").filter(WAITS_FOR_BUYER, pk=UUID(queued.subject_id)).first()
     if draft is None:
         return None
-    details = {"invoice": draft, "has_deadline": has_provider()}
+    details = {"invoice": draft, "notice": load_arrears_notice(draft.organization_id)}
     return mail.MailTopic(f"{draft.month:%B %Y}", f"/invoices/{draft.pk}", details)
 
 

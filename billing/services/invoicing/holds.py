@@ -15,6 +15,7 @@ from billing.models.invoices import PARTY_AND_TAX_FIELDS
 from billing.pricing.exchange import ConvertedTax, choose_tax_currency
 from billing.pricing.holds import HoldReason, find_missing_addresses
 from billing.pricing.tax import Party
+from billing.providers import is_worth_collecting
 from billing.selectors.accounts import load_due_days
 from billing.selectors.holds import find_rate
 from billing.services.invoicing.drafts import set_parties_and_tax
@@ -34,7 +35,10 @@ def hold_incomplete(drafts: Sequence[Invoice], *, now: datetime) -> list[Invoice
     held = [draft for draft in drafts if draft.hold_reasons]
     due_days = load_due_days([draft.organization_id for draft in held])
     for draft in held:
-        if draft.waits_for_buyer and not draft.details_due_at:
+        if not is_worth_collecting(draft.total, draft.currency):
+            # It would be written off as soon as it was final, so it is no debt.
+            draft.details_due_at = None
+        elif draft.waits_for_buyer and not draft.details_due_at:
             # Withholding details gains the time that leaving the invoice unpaid would, and no more.
             draft.details_due_at = now + timedelta(days=due_days[draft.organization_id] + settings.ARREARS_GRACE_DAYS)
     queue_hold_mails(held, now=now)

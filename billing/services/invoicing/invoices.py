@@ -11,6 +11,7 @@ from django.db.models import Min, Q, QuerySet
 from billing.enums import InvoiceKind
 from billing.models import ClosedPeriod, DraftProgress, Invoice, NumberSeries, UsageSpan
 from billing.pricing.periods import Period
+from billing.selectors.holds import IS_ABANDONED
 from billing.services.invoicing.drafts import write_drafts
 from billing.services.invoicing.holds import hold_incomplete
 from billing.services.invoicing.numbers import issue_drafts, lock_invoices
@@ -117,7 +118,7 @@ def _find_next_period(now: datetime) -> Period:
 def _select_reviewed(now: datetime) -> QuerySet[Invoice]:
     if NumberSeries.objects.filter(kind=InvoiceKind.INVOICE, is_held=True).exists():
         return Invoice.objects.none()
-    return Invoice.objects.filter(number="", review_until__lte=now)
+    return Invoice.objects.filter(~IS_ABANDONED, number="", review_until__lte=now)
 
 
 def _select_completed() -> QuerySet[ClosedPeriod]:

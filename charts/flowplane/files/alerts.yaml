@@ -449,6 +449,14 @@ groups:
           concern: drafts
           summary: Invoices stay drafts, because they lack an address, an exchange rate or a confirmed VAT ID.
           runbook: docs/billing/invoices.md#held-drafts
+      - alert: FlowplaneCasesStuck
+        expr: max without (instance, pod) (flowplane_concerns{concern="cases"}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          concern: cases
+          summary: A case about a debt or an unused cluster has waited for two days, for mail, Stripe or a backup.
+          runbook: docs/admin/service.md#when-a-case-waits
       - alert: FlowplaneMetricsAbsent
         expr: absent(flowplane_turns_overdue_seconds)
         for: 5m

@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.languages.bpmn.build import end, process, service_task, start
+from tests.languages.bpmn.build import end, process, service_task, start, timer
+from tests.languages.dmn.build import decision, decisions, literal
 from tests.node.process import suspend
 
 
@@ -32,6 +33,25 @@ def test_it_counts_work_without_exposing_its_content(node):
         assert b"canary" not in body
     node.stop()
     assert "canary" not in node.errors
+
+
+def test_evaluations_instances_and_start_timers_show_as_use(node):
+    def read():
+        usage = json.loads(node.request("/usage")[1])
+        return usage["has_work"], usage["issued_keys"]
+
+    prices = pb.Resource(name="prices.dmn", content=decisions(decision("price", literal("1"))))
+    node.gateway.DeployResource(pb.DeployResourceRequest(resources=[prices]))
+    _, keys = read()
+    node.gateway.EvaluateDecision(pb.EvaluateDecisionRequest(decisionId="price"))
+    assert read() == (False, keys + 1)
+
+    node.deploy(process(start(event=timer(cycle="R/P90D")), end(), process_id="report"))
+    assert read()[0]
+    node.deploy(process(start(), service_task("write"), end(), process_id="report"))
+    assert not read()[0]
+    node.create({}, "report")
+    assert read()[0]
 
 
 def test_instances_are_counted_in_the_hour_of_their_start(node):

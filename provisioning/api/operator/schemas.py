@@ -31,6 +31,24 @@ class FleetOrganizationSchema(ResponseSchema):
     created_at = serializers.DateTimeField()
 
 
+class FleetCaseSchema(ResponseSchema):
+    """A case about an unpaid debt or an unused free cluster."""
+
+    id = serializers.UUIDField()
+    kind = serializers.CharField(help_text="`debt` or `unused`.")
+    organization_id = serializers.UUIDField()
+    cluster_id = serializers.UUIDField(allow_null=True)
+    stage = serializers.CharField(
+        help_text="`announced`, `warned`, `suspended`, `last_notice`, `deleted`, `closing` or `closed`."
+    )
+    next_step_at = serializers.DateTimeField(
+        allow_null=True, help_text="Null while it is held or its notice is unsent."
+    )
+    waits_for = serializers.CharField(allow_blank=True)
+    hold_reason = serializers.CharField(allow_blank=True)
+    created_at = serializers.DateTimeField()
+
+
 class FleetUserSchema(ResponseSchema):
     """A user."""
 

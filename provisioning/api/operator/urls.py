@@ -15,6 +15,7 @@ urlpatterns = [
     *read_routes("organization", lists.ORGANIZATIONS, schemas.FleetOrganizationSchema, queries.FleetOrganizationQuery),
     *read_routes("user", lists.USERS, schemas.FleetUserSchema, queries.FleetUserQuery),
     *read_routes("closure", lists.CLOSURES, ClosureSchema, PageQuery),
+    *read_routes("case", lists.CASES, schemas.FleetCaseSchema, queries.OwnedQuery),
     *read_routes("cluster", lists.CLUSTERS, schemas.FleetClusterSchema, queries.FleetClusterQuery),
     *read_routes("credential", lists.CREDENTIALS, schemas.FleetCredentialSchema, queries.FleetCredentialQuery),
     *read_routes("region", lists.REGIONS, schemas.FleetRegionSchema, PageQuery, key="slug"),

@@ -8,7 +8,7 @@ from typing import Any
 
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.node import TIMEOUTS
-from provisioning.domain.spec import ObservedUsage
+from provisioning.domain.spec import ObservedActivity, ObservedUsage
 
 # Far beyond any real count, and 10,000 such hours still fit the database's integers.
 _MAX_NUMBER = 2**48
@@ -28,10 +28,13 @@ def read_usage(client: NodeClient, find_timeline: Callable[[], int | None]) -> O
         started = _parse_counts(body["instances_started"])
         inherited = None if body.get("instances_inherited") is None else _parse_counts(body["instances_inherited"])
         named = _parse_number(body["epoch"]) if "epoch" in body else None
+        activity = None
+        if "issued_keys" in body:
+            activity = ObservedActivity(body["has_work"] is not False, _parse_number(body["issued_keys"]))
     except (ValueError, LookupError, TypeError):
         return None
     timeline = find_timeline() if named is None else named
-    return None if timeline is None else ObservedUsage(timeline, started, inherited if timeline else {})
+    return None if timeline is None else ObservedUsage(timeline, started, inherited if timeline else {}, activity)
 
 
 def _parse_counts(pairs: Any) -> dict[int, int]:

@@ -38,6 +38,7 @@ from provisioning.services.moves import remains
 from provisioning.services.notifications import alert_mails, notice_mails
 from provisioning.services.operator import draining, lost_regions
 from provisioning.services.releases import release_checks
+from provisioning.services.sanctions import cases
 from provisioning.services.self_tests import runs as self_tests
 from provisioning.services.stores import (
     backup_damage,
@@ -87,6 +88,8 @@ INVOICES_EVERY_SECONDS = 60.0
 EXCHANGE_RATES_EVERY_SECONDS = 900.0
 RECEIVABLES_EVERY_SECONDS = 30.0
 PAYMENTS_EVERY_SECONDS = 2.0
+DEBTS_EVERY_SECONDS = 10.0
+CASES_EVERY_SECONDS = 30.0
 STORE_USAGE_EVERY_SECONDS = 30.0
 ROLLUP_EVERY_SECONDS = 300.0
 LOGS_EVERY_SECONDS = 2.0
@@ -158,6 +161,10 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
             (RECEIVABLES_EVERY_SECONDS, review_receivables),
             (PAYMENTS_EVERY_SECONDS, BackgroundTask(_collect_payments, is_due=are_payments_due)),
+            # Apart from the next two, so that no slow server delays the end of a suspension.
+            (DEBTS_EVERY_SECONDS, BackgroundTask(cases.review_debts, is_due=cases.has_work)),
+            (CASES_EVERY_SECONDS, BackgroundTask(cases.review_clusters, is_due=cases.has_work)),
+            (CASES_EVERY_SECONDS, BackgroundTask(cases.advance_due, is_due=cases.has_work)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(survey.keep_survey)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(readings.read_due)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(edges.keep_edge_states)),

@@ -13,13 +13,14 @@ from django.db.models.functions import Cast
 
 from billing.models import BillingAccount, Invoice, Payer
 from billing.providers import has_provider
-from provisioning.models import Cluster, Installation
+from provisioning.models import Cluster, Installation, SanctionCase
 from provisioning.services.closing.stranded import IS_STRANDED
 from provisioning.services.closing.tables import ACCOUNT_TABLES, MENTIONS, ORGANIZATION_TABLES, OwnedTable
 from provisioning.services.deletion_reports import may_keep_volumes
 from tenants import audit
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
+from tenants.errors import DEBT_REASON
 from tenants.models import (
     AuditEvent,
     Closure,
@@ -57,8 +58,11 @@ def erase_organization(closure: Closure, organization: Organization) -> None:
         kept.append("Workflow data on volumes that a region may retain, which only an operator can delete")
     _delete_references(organization)
     keep_reset_blocks(organization_id=key)
+    SanctionCase.objects.for_organization(key).exclude(cluster=None).delete()
     # The suspension stays, so that an operator can still lift its bar on the former owner and admins.
-    Organization.objects.filter(pk=key).exclude(suspension_reason="").update(suspension_reason="Closed.")
+    Organization.objects.filter(pk=key).exclude(suspension_reason__in=("", DEBT_REASON)).update(
+        suspension_reason="Closed."
+    )
     announce(closure)
     audit.record(SYSTEM, action="organization.closed", target=organization)
     regions = "the remaining regions" if has_lost else "the regions"

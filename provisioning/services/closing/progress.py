@@ -21,13 +21,13 @@ from provisioning.domain.enums import BackupState
 from provisioning.domain.former import FormerHook
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import IS_MANAGED, Backup, Cluster, Move, Orphan
+from provisioning.models import IS_MANAGED, Backup, CaseStage, Cluster, Move, Orphan, SanctionCase
 from provisioning.services import stale_database
 from provisioning.services.backups import purge_backups
 from provisioning.services.changes import save_change
 from provisioning.services.closing import erasure
 from provisioning.services.closing.stranded import IS_STRANDED, empty_folders, force_deletions
-from provisioning.services.operator.suspensions import lock_with_clusters
+from provisioning.services.operator.suspensions import is_held_by_operator, lock_with_clusters
 from provisioning.services.validating.validation import validate_deletion
 from tenants import audit
 from tenants.actor import SYSTEM, Actor, PrincipalKind
@@ -98,8 +98,11 @@ def _delete_resources(closure: Closure) -> None:
     clusters = Cluster.objects.for_organization(organization.pk)
     gone = clusters.exclude(deleted_at=None)
     if closure.state == ClosureState.SCHEDULED:
-        is_suspended = organization.suspension_reason or clusters.exclude(suspension_reason="").exists()
-        if is_suspended and not closure.is_by_operator:
+        if closure.is_for_debt and not _is_given_up(organization):
+            # Its case has its own alert, and goes on with the closure.
+            _update(closure, waits_for="The time to pay has not ended yet.", expected_at=None)
+            return
+        if is_held_by_operator(organization) and (closure.is_for_debt or not closure.is_by_operator):
             _update(closure, waits_for="An operator’s suspension keeps the data until it is lifted.")
             return
         _update(closure, state=ClosureState.DELETING, expected_at=Now())
@@ -172,6 +175,10 @@ def _is_settled(closure: Closure, organization: Organization) -> bool:
     if remainder := _find_remainder(organization):
         _update(closure, waits_for=remainder)
         return False
-    if unsettled := find_unsettled(organization, database_now()):
+    if unsettled := find_unsettled(organization, database_now(), is_given_up=_is_given_up(organization)):
         _update(closure, waits_for=unsettled[0], expected_at=unsettled[1])
     return unsettled is None
+
+
+def _is_given_up(organization: Organization) -> bool:
+    return SanctionCase.objects.filter(organization=organization, stage=CaseStage.CLOSED, hold_reason="").exists()

@@ -17,7 +17,7 @@ from provisioning.services.operator.run import ActionRun
 from provisioning.services.operator.suspensions import lock_with_clusters
 from tenants import audit, selectors
 from tenants.actor import Actor, PrincipalKind
-from tenants.errors import OrganizationSuspended
+from tenants.errors import DEBT_REASON, OrganizationSuspended
 from tenants.models import Membership, Organization, User
 from tenants.roles import Permission, Role
 from tenants.services.downloads import stream_while_permitted
@@ -43,7 +43,7 @@ def close(*, actor: Actor, kind: SubjectKind, typed_name: str = "", is_dry_run: 
         raise InvalidRequest(f"This does not match. Type “{subject.name}” to close the {kind}.", field="typed_name")
     if isinstance(subject, User):
         closures.close_account(run, subject)
-    elif subject.suspension_reason:
+    elif subject.suspension_reason not in ("", DEBT_REASON):
         raise OrganizationSuspended.because(subject.suspension_reason)
     else:
         closures.close_organization(run, subject)

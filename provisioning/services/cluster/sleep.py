@@ -140,6 +140,8 @@ def _follow(cluster: Cluster, state: SleepState, sleep: Sleep | None, now: datet
 
 def _must_keep_running(cluster: Cluster) -> bool:
     """Return whether a suspension would cancel a backup or a decision, or stop the nodes that survived a loss."""
+    if read.runs_for_last_backup(cluster):
+        return True
     kinds = (OperationKind.BACK_UP, OperationKind.CONTINUE, *ROLLOUT_KINDS, *MOVE_KINDS)
     return cluster.data_loss is not None or cluster.operations.filter(kind__in=kinds, state__in=OPEN_STATES).exists()
 

@@ -20,6 +20,7 @@ from provisioning.selectors import sleep as read
 from provisioning.services.changes import lock_for_change
 from provisioning.services.cluster.clusters import suspend_cluster
 from provisioning.services.cluster.sleep import request_checks
+from provisioning.services.validating.spending import check_longer_hours
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
@@ -38,6 +39,8 @@ def save_calendar(
     before = read.find_calendar(cluster)
     if before and before.hours == hours and read.is_calendar_active(before, cluster):
         return before
+    if before and hours.share_paused < before.hours.share_paused:
+        check_longer_hours(actor, cluster)
     confirmed_by = _check_confirmation(actor, cluster, is_confirmed=is_confirmed)
     fields = {"starts": hours.starts, "ends": hours.ends, "time_zone": hours.time_zone, "confirmed_by": confirmed_by}
     calendar = SleepCalendar(
@@ -55,6 +58,7 @@ def remove_calendar(*, actor: Actor, cluster_id: UUID, now: datetime) -> None:
     """Remove a cluster's calendar. If that has suspended the cluster, it is resumed. Raises `NotFound`."""
     cluster, _ = lock_for_change(actor, cluster_id, None, Change.UPDATE)
     calendar = read.get_calendar(cluster)
+    check_longer_hours(actor, cluster)
     changes = {"cluster": (None, cluster.name), "runs": (calendar.hours, None)}
     calendar.delete()
     request_checks([cluster], now=now)

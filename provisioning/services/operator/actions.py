@@ -9,6 +9,7 @@ from uuid import UUID
 
 from django.db import transaction
 
+from billing.selectors.service import find_rules, is_approved
 from common.errors import Conflict, NotFound
 from provisioning import selectors as read
 from provisioning.domain.spec import Lifecycle
@@ -19,6 +20,7 @@ from provisioning.services.cluster import clusters
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from provisioning.services.operator import (
     closures,
+    customers,
     data_loss,
     draining,
     lost_regions,
@@ -27,6 +29,7 @@ from provisioning.services.operator import (
     suspensions,
 )
 from provisioning.services.operator.run import ActionRun, within
+from provisioning.services.sanctions import holds
 from provisioning.services.self_tests import runs as self_tests
 from tenants import audit, mail
 from tenants import services as tenancy
@@ -141,6 +144,35 @@ _NEW_TOKENS = (
     "From engine release 1.8.0 on, earlier links to documents stop working too."
 )
 
+_CUSTOMER_CARE = (OperatorRole.SUPPORT, OperatorRole.BILLING)
+
+
+def _list_case_actions(model: type[Organization | Cluster]) -> tuple[OperatorAction, ...]:
+    noun = model.__name__.lower()
+    return (
+        OperatorAction(
+            model,
+            "hold-case",
+            holds.hold,
+            title="Hold case",
+            sentence=f"held the case about the {noun}",
+            description="No further notice, suspension or deletion follows. A suspension stays as it is.",
+            is_relevant=lambda row: holds.query_case(row).filter(hold_reason="").exclude(due_at=None).exists(),
+            roles=_CUSTOMER_CARE,
+        ),
+        OperatorAction(
+            model,
+            "release-case",
+            holds.release,
+            title="Release case",
+            sentence=f"released the case about the {noun}",
+            description="The last notice is sent again, and its time begins anew.",
+            is_relevant=lambda row: holds.query_case(row).exclude(hold_reason="").exists(),
+            roles=_CUSTOMER_CARE,
+        ),
+    )
+
+
 ACTIONS = (
     OperatorAction(
         Organization,
@@ -156,7 +188,7 @@ ACTIONS = (
     OperatorAction(
         Organization,
         "lift-suspension",
-        suspensions.lift_organization,
+        holds.lift_organization,
         title="Lift suspension",
         sentence="lifted the suspension of the organization",
         description="Its credentials work again, and the clusters that were running resume.",
@@ -186,7 +218,7 @@ ACTIONS = (
     OperatorAction(
         Organization,
         "undo-closure",
-        closures.reopen_organization,
+        holds.reopen_organization,
         title="Undo closure",
         sentence="undid the closure of the organization",
         description="Its credentials work again, and the clusters that were running resume.",
@@ -244,6 +276,40 @@ ACTIONS = (
         is_relevant=region_access.list_confining,
         roles=(OperatorRole.FLEET,),
     ),
+    OperatorAction(
+        Organization,
+        "approve",
+        customers.approve,
+        title="Approve organization",
+        sentence="approved the organization",
+        description="It can have priced things on any plan, without a card, and keeps its unused clusters. "
+        "Its own unpaid invoices still count.",
+        is_relevant=lambda row: not row.closes_at and find_rules() and not is_approved(row.pk),
+        roles=_CUSTOMER_CARE,
+    ),
+    OperatorAction(
+        Organization,
+        "withdraw-approval",
+        customers.withdraw_approval,
+        title="Withdraw approval",
+        sentence="withdrew the approval of the organization",
+        description="Its clusters keep working. To raise its costs, it needs what its plan requires.",
+        is_relevant=lambda row: is_approved(row.pk),
+        roles=_CUSTOMER_CARE,
+    ),
+    OperatorAction(
+        Organization,
+        "change-plan",
+        customers.change_plan,
+        title="Change plan",
+        sentence="changed the plan of the organization",
+        description="The plan’s limits and prices apply at once, so the organization must have agreed to them.",
+        is_relevant=lambda row: not row.closes_at,
+        roles=(OperatorRole.BILLING,),
+        arguments=(ActionArgument("plan", "Plan", lambda _actor, row: customers.list_other_plans(row)),),
+    ),
+    *_list_case_actions(Organization),
+    *_list_case_actions(Cluster),
     OperatorAction(
         User,
         "close",

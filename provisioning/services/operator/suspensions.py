@@ -9,15 +9,16 @@ from common.errors import Conflict
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import TemporaryCluster, Unmanaged
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, Operation, SanctionCase
 from provisioning.policy import Change
 from provisioning.policy.actions import DISCARDED_WORK
-from provisioning.selectors.sleep import CLOSURE_SUSPENSION, OPERATOR_SUSPENSION
+from provisioning.selectors.sleep import CLOSURE_SUSPENSION, DEBT_SUSPENSION, OPERATOR_SUSPENSION, runs_for_last_backup
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.rollouts import RolloutInterruption, plan_interruption
 from provisioning.services.validating.validation import validate_resume, validate_suspend
 from tenants.actor import Actor
+from tenants.errors import DEBT_REASON
 from tenants.models import Membership, Organization
 from tenants.roles import Role
 from tenants.services import set_audience_suspended
@@ -52,6 +53,8 @@ def lift_cluster(run: ActionRun, row: Cluster) -> None:
 
 def suspend_organization(run: ActionRun, organization: Organization) -> None:
     """Stop a locked organization's clusters, and refuse its tokens and changes. A repeat replaces the reason."""
+    if run.reason == DEBT_REASON:
+        raise Conflict("This reason marks the suspensions that payment lifts. Use other words.")
     if organization.suspension_reason == run.reason:
         raise Conflict("This organization is already suspended for that reason.")
     for row in _set_suspension(organization, run.reason):
@@ -70,14 +73,40 @@ def lift_organization(run: ActionRun, organization: Organization) -> None:
     """Lift a locked organization's suspension."""
     if not organization.suspension_reason:
         raise Conflict("This organization is not suspended.")
+    debt = SanctionCase.objects.filter(organization=organization, cluster=None).first()
+    if debt and debt.has_suspended:
+        set_managers_barred(organization.pk, is_barred=False)
+        _set_suspension(organization, DEBT_REASON)
+        run.notes.append("It stays suspended for its debt, until it pays or you lift that suspension too.")
+        return
     for row in _set_suspension(organization, ""):
         _resume_if_free(run, row)
+
+
+def suspend_for_debt(run: ActionRun, organization: Organization) -> None:
+    """Suspend a locked organization. An operator's own suspension stays in front of this one."""
+    if not organization.suspension_reason:
+        for row in _set_suspension(organization, DEBT_REASON):
+            _stop_if_running(run, row, DEBT_SUSPENSION)
+
+
+def lift_for_debt(run: ActionRun, organization: Organization) -> None:
+    """Lift a locked organization's suspension for debt, and no other."""
+    if organization.suspension_reason == DEBT_REASON:
+        for row in _set_suspension(organization, ""):
+            _resume_if_free(run, row, DEBT_SUSPENSION)
 
 
 def follow_closure(run: ActionRun, organization: Organization) -> None:
     """Stop the clusters of a locked organization that is now closing, or resume them if it no longer is."""
     for row in _mark_clusters(organization):
         (_stop_if_running if organization.closes_at else _resume_if_free)(run, row, CLOSURE_SUSPENSION)
+
+
+def is_held_by_operator(organization: Organization) -> bool:
+    """Return whether an operator has suspended the organization or one of its clusters, which keeps their data."""
+    clusters = Cluster.objects.for_organization(organization.pk)
+    return organization.suspension_reason not in ("", DEBT_REASON) or clusters.exclude(suspension_reason="").exists()
 
 
 def lock_with_clusters(organization_id: UUID) -> Organization:
@@ -89,7 +118,7 @@ def lock_with_clusters(organization_id: UUID) -> Organization:
 def _set_suspension(organization: Organization, reason: str) -> list[Cluster]:
     organization.suspension_reason = reason
     organization.save(update_fields=["suspension_reason"])
-    set_managers_barred(organization.pk, is_barred=bool(reason))
+    set_managers_barred(organization.pk, is_barred=bool(reason), spares_admins=reason == DEBT_REASON)
     return _mark_clusters(organization)
 
 
@@ -151,6 +180,8 @@ def _stop(*, actor: Actor, cluster_id: UUID, cause: str, interruption: RolloutIn
     row = Cluster.objects.get(pk=cluster_id)
     change = validate_suspend(row)
     was_running = interruption.fields.get("lifecycle", row.lifecycle) == Lifecycle.RUNNING
+    if runs_for_last_backup(row):
+        was_running = row.resumes_when_lifted
     undone = {}
     if interruption.rolled_back:
         undone = {name: pair[::-1] for name, pair in interruption.rolled_back.changes.items()}

@@ -35,7 +35,7 @@ from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation,
 from provisioning.policy.kinds import declaration_of
 from provisioning.policy.needs import health_refusal
 from provisioning.services import rollouts
-from provisioning.services.validating import limits, region_choice
+from provisioning.services.validating import limits, region_choice, spending
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -123,6 +123,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     row.archive_days = _initial_archive_days(row, archive_days)
     row.cleanup_due_at = database_now() if row.archive_days else None
     _require_quota_and_name(row)
+    spending.check_creation(actor, row)
     return row
 
 
@@ -376,11 +377,11 @@ def describe_time(backup: Backup) -> dict[str, list[Any]]:
     return {"as_of": [None, policy.format_instant(backup.as_of)]} if backup.as_of else {}
 
 
-def validate_deletion(purge: bool) -> ChangeValidator:
+def validate_deletion(purge: bool, *, min_window_seconds: int = 0) -> ChangeValidator:
     """Return a validator for a deletion. `purge` skips the undo window."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        window = timedelta(seconds=0 if purge else settings.UNDO_WINDOW_SECONDS)
+        window = timedelta(seconds=0 if purge else max(settings.UNDO_WINDOW_SECONDS, min_window_seconds))
         deletion = {"lifecycle": Lifecycle.DELETED.value, "delete_after": now_of(row) + window}
         steps: tuple[StepKind, ...] = (StepKind.REMOVE, StepKind.FINISH_DELETION)
         if window:

@@ -8,6 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine import __version__
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.core.state.listings import count_waits
+from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response
 from flowplane_engine.node.partitions.key_room import measure_key_room
@@ -18,6 +21,7 @@ from flowplane_engine.storage.usage import count_started
 from flowplane_engine.support.process_use import describe_use
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.audit.access_routes import AccessRoutes
     from flowplane_engine.node.backup.archiving import Archiver
     from flowplane_engine.node.management_server import Query, Routes
@@ -148,7 +152,15 @@ class NodeStatus:
                 await partition.wait_for_disk()
         except Unavailable:
             return NOT_READY
-        return json_response({"instances_started": counts, **self._timeline})
+        return json_response({"instances_started": counts, **self._timeline, **self._describe_activity()})
+
+    def _describe_activity(self) -> dict[str, Any]:
+        """Tell a cluster in use from an abandoned one. Every instance, deployment and evaluation takes a key."""
+        states = [replica.state for replica in self._node.replicas.values()]
+        # Without instances, the only timers are those of start events.
+        has_work = any(map(_has_instances, states)) or count_waits(states)[Timer.__name__] > 0
+        issued_keys = sum(state.last_key % (1 << PARTITION_SHIFT) for state in states)
+        return {"has_work": has_work, "issued_keys": issued_keys}
 
     async def _get_metrics(self, _: Query) -> HttpResponse:
         # Only nodes that are scraped pay for the library.
@@ -163,3 +175,9 @@ class NodeStatus:
             return NOT_READY
         except SnapshotFailed:
             return json_response({"error": "snapshot_failed"}, HTTPStatus.INTERNAL_SERVER_ERROR)
+
+
+def _has_instances(state: State) -> bool:
+    """Return whether any instance is active, in memory or on disk. `instances` also has an entry for each process."""
+    in_memory = any(instance.key != instance.element.process.key for instance in state.instances.values())
+    return in_memory or state.count_elements() > len(state.instances)

@@ -1,0 +1,275 @@
+"""Opens cases, takes them from stage to stage, and ends them. Several clock processes may do so at once.
+
+A step first asks the payment provider and the engine, outside any transaction. It then decides under the
+organization's lock, from the rows alone.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+
+from django.db import transaction
+from django.db.models.functions import Coalesce, Now
+
+from billing.enums import DisputeStatus, PaymentOutcome
+from billing.models import Payment, ServiceRules
+from billing.selectors.arrears import load_arrears_notice, query_debtors
+from billing.selectors.service import find_rules
+from billing.services.collecting.collection import compare_now
+from billing.services.collecting.receivables import GIVEN_UP, write_off_overdue
+from common.errors import ControlPlaneError
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import CaseStage, ClusterUse, SanctionCase
+from provisioning.services import stale_database
+from provisioning.services.operator.run import ActionRun
+from provisioning.services.operator.suspensions import is_held_by_operator, lock_with_clusters
+from provisioning.services.sanctions import measures, notices, use
+from provisioning.services.sanctions.measures import RULES
+from provisioning.sql import is_unavailable
+from tenants import audit
+from tenants.db_time import database_now
+from tenants.models import Closure, Membership
+from tenants.roles import Role
+from tenants.services.closures import undo_window
+
+logger = logging.getLogger(__name__)
+
+BATCH = 100
+# Also how long a crashed or failed step waits.
+RETRY_INTERVAL = timedelta(minutes=2)
+# Each attempt calls the provider. Several must still fit into a cluster's run for its last backup.
+_LONG_WAIT = timedelta(hours=1)
+_SLOW_RETRY_INTERVAL = timedelta(minutes=10)
+CHECK_INTERVAL = timedelta(days=1)
+_STAGES = list(CaseStage)
+
+
+def has_work() -> bool:
+    """Return whether the rules are on or have left cases. A stale database may lack payments and holds."""
+    return (ServiceRules.objects.exists() or SanctionCase.objects.exists()) and not stale_database.is_stale()
+
+
+def review_debts() -> None:
+    """Open a case for each new debtor, and end those of the organizations that have paid. Calls no other server."""
+    debtors = set(query_debtors()) if find_rules() else set()
+    cases = SanctionCase.objects.filter(cluster=None)
+    for found in cases.exclude(organization__in=debtors).exclude(due_at=None):
+        with _isolating(found), _locking(found) as case:
+            if case and not _has_cause(case, find_rules(), database_now()):
+                _end(case)
+    owners = Membership.objects.filter(role=Role.OWNER, organization__in=debtors)
+    for owner in owners.exclude(organization__in=cases.values("organization")):
+        SanctionCase.objects.get_or_create(
+            organization_id=owner.organization_id, cluster=None, defaults={"owner_id": owner.user_id}
+        )
+
+
+def review_clusters() -> None:
+    """Look at a batch of clusters on the free plan, and open a case for each unused one. Calls their engines."""
+    rules = find_rules()
+    if rules is None or not rules.unused_days:
+        return
+    for row in use.query_unchecked()[:BATCH]:
+        now = database_now()
+        # First, so that a cluster whose check fails does not stay at the head of the queue.
+        ClusterUse.objects.filter(cluster=row).update(checked_at=now)
+        if use.observe(row, now) and use.is_unused(row, rules, now):
+            SanctionCase.objects.get_or_create(organization_id=row.organization_id, cluster=row)
+
+
+def advance_due() -> None:
+    """Take one step in each of a batch of due cases."""
+    for _ in range(BATCH):
+        if (case := _claim()) is None:
+            return
+        with _isolating(case):
+            _advance(case)
+
+
+@transaction.atomic
+def _claim() -> SanctionCase | None:
+    due = SanctionCase.objects.filter(due_at__lte=Now()).order_by("due_at")
+    if case := due.select_for_update(skip_locked=True).first():
+        SanctionCase.objects.filter(pk=case.pk).update(due_at=Now() + RETRY_INTERVAL)
+    return case
+
+
+@contextmanager
+def _isolating(case: SanctionCase) -> Iterator[None]:
+    """Show a failure on its case, so that it stops no other."""
+    try:
+        yield
+    except Exception as error:  # error boundary
+        if is_unavailable(error):
+            raise
+        logger.exception("a step of case %s failed", case.pk)
+        reason = error.message if isinstance(error, ControlPlaneError) else "A step has failed. See the clock’s log."
+        SanctionCase.objects.filter(pk=case.pk).update(waits_for=reason, waiting_since=Coalesce("waiting_since", Now()))
+
+
+@contextmanager
+def _locking(found: SanctionCase) -> Iterator[SanctionCase | None]:
+    """Yield the case as it is under its organization's lock, or None if it has ended."""
+    with transaction.atomic():
+        lock_with_clusters(found.organization_id)
+        yield SanctionCase.objects.select_for_update().filter(pk=found.pk).first()
+
+
+def _advance(claimed: SanctionCase) -> None:
+    now = database_now()
+    doubt = _ask_outside(claimed, now) if _is_ripe(claimed, now) else ""
+    with _locking(claimed) as case:
+        # If another process or an operator has changed the case, the answers were for another step.
+        if case is None or (case.stage, case.next_step_at) != (claimed.stage, claimed.next_step_at):
+            return
+        rules = find_rules()
+        if rules is None or not _has_cause(case, rules, now):
+            _end(case)
+            return
+        case.due_at = now + CHECK_INTERVAL
+        case.waits_for = _step(case, rules, now, doubt)
+        if case.waits_for:
+            case.waiting_since = case.waiting_since or now
+            is_long = now - case.waiting_since > _LONG_WAIT
+            case.due_at = now + (_SLOW_RETRY_INTERVAL if is_long else RETRY_INTERVAL)
+        else:
+            case.waiting_since = None
+        case.save()
+
+
+def _is_ripe(case: SanctionCase, now: datetime) -> bool:
+    """Return whether the next step is a new notice or a sanction."""
+    if case.hold_reason:
+        return False
+    return not case.notice_key or (case.next_step_at is not None and case.next_step_at <= now)
+
+
+def _ask_outside(case: SanctionCase, now: datetime) -> str:
+    """Fetch the payments and the use that no event has announced. Return what has stayed unknown, or ""."""
+    if case.cluster and not use.observe(case.cluster, now):
+        return "The engine has not said whether it is in use."
+    if not compare_now(organization_id=case.organization_id, now=now):
+        return "The payment provider has not confirmed the payments."
+    if Payment.objects.for_organization(case.organization_id).filter(outcome=PaymentOutcome.PENDING).exists():
+        return "A payment is in progress."
+    return ""
+
+
+def _has_cause(case: SanctionCase, rules: ServiceRules | None, now: datetime) -> bool:
+    if rules is None:
+        return False
+    if case.cluster:
+        if case.stage == CaseStage.DELETED:
+            return case.noticed_at is None and case.cluster.lifecycle == Lifecycle.DELETED
+        return case.cluster.lifecycle != Lifecycle.DELETED and use.is_unused(case.cluster, rules, now)
+    notice = load_arrears_notice(case.organization_id)
+    if notice and notice.is_restricted:
+        return True
+    # Writing a debt off does not pay it.
+    given_up = Payment.objects.for_organization(case.organization_id).filter(reference=GIVEN_UP)
+    return case.stage == CaseStage.CLOSED and given_up.exists()
+
+
+def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) -> str:
+    """Do what is next, and return what keeps the case from going on, or ""."""
+    if not (case.cluster_id or rules.suspends_debtors or case.stage == CaseStage.CLOSED):
+        # The case then only keeps the owner's other organizations from raising their costs.
+        start_over(case)
+        return ""
+    if case.hold_reason:
+        return ""
+    if doubt:
+        measures.interrupt_backups(case, overdue_at=now)
+        return doubt
+    if case.stage == CaseStage.CLOSED:
+        _give_up(case, rules, now)
+    elif not case.notice_key:
+        _enter(case, CaseStage(case.stage), rules, now)
+    elif case.noticed_at is None:
+        if not notices.confirm_delivery(case, now):
+            return "The mail server has not taken the notice yet."
+        case.noticed_at = now
+        case.due_at = now + min(case.wait, CHECK_INTERVAL)
+    elif now < case.noticed_at + case.wait:
+        case.due_at = min(case.noticed_at + case.wait, now + CHECK_INTERVAL)
+    else:
+        return _escalate(case, rules, now)
+    return ""
+
+
+def _escalate(case: SanctionCase, rules: ServiceRules, now: datetime) -> str:
+    stage = _STAGES[_STAGES.index(CaseStage(case.stage)) + 1]
+    if case.has_suspended and _must_keep_data(case):
+        measures.interrupt_backups(case)
+        return ""
+    if stage is CaseStage.SUSPENDED:
+        measures.suspend(case)
+    elif stage is CaseStage.DELETED:
+        if awaited := measures.secure_backups(case, now):
+            return awaited
+        measures.delete_clusters(case)
+    elif stage is CaseStage.CLOSING:
+        measures.close(case)
+    _enter(case, stage, rules, now)
+    return ""
+
+
+def _must_keep_data(case: SanctionCase) -> bool:
+    """Return whether an operator's suspension keeps the data, or a bank may still decide that the invoice is paid."""
+    disputes = Payment.objects.for_organization(case.organization_id).filter(dispute_status=DisputeStatus.OPEN)
+    return is_held_by_operator(case.organization) or disputes.exists()
+
+
+def _enter(case: SanctionCase, stage: CaseStage, rules: ServiceRules, now: datetime) -> None:
+    case.wait = _choose_wait(case, stage, rules)
+    case.stage = stage
+    case.due_at = now + RETRY_INTERVAL
+    if stage is not CaseStage.CLOSED:
+        notices.send(case)
+    changes = {"cause": (None, case.kind), "step": (None, stage.label)}
+    audit.record(RULES, action="case.advanced", target=case.cluster or case.organization, changes=changes)
+
+
+def _choose_wait(case: SanctionCase, stage: CaseStage, rules: ServiceRules) -> timedelta:
+    notice = timedelta(days=rules.notice_days)
+    if stage is CaseStage.CLOSED or (stage is CaseStage.DELETED and case.cluster_id):
+        return timedelta(0)
+    if stage in (CaseStage.SUSPENDED, CaseStage.DELETED):
+        return timedelta(days=rules.return_days)
+    if stage is CaseStage.CLOSING:
+        return max(notice, undo_window())
+    # The first notice has named the day of the suspension.
+    return max(notice, case.wait) if stage is CaseStage.WARNED else notice
+
+
+def _give_up(case: SanctionCase, rules: ServiceRules, now: datetime) -> None:
+    """Write off what keeps the closure from completing. The row then stays, and restricts the former owner."""
+    if case.organization.closes_at is None:
+        # The closure was the owner's own, and the owner has undone it.
+        measures.close(case)
+        _enter(case, CaseStage.CLOSING, rules, now)
+    elif Closure.objects.filter(organization=case.organization_id).exclude(completed_at=None).exists():
+        case.due_at = None
+    elif measures.is_beyond_return(case):
+        write_off_overdue(organization_id=case.organization_id)
+
+
+def start_over(case: SanctionCase, run: ActionRun | None = None) -> None:
+    """Take back a locked case's sanctions, so that it would begin with its first notice. The caller saves it."""
+    measures.take_back(case, run)
+    case.stage = CaseStage.ANNOUNCED
+    case.notice_key = ""
+    case.noticed_at = None
+
+
+def _end(case: SanctionCase) -> None:
+    measures.take_back(case)
+    if case.has_suspended and not case.cluster_id:
+        notices.send_all_clear(case)
+    if case.notice_key:
+        changes = {"cause": (None, case.kind)}
+        audit.record(RULES, action="case.ended", target=case.cluster or case.organization, changes=changes)
+    case.delete()

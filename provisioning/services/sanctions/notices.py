@@ -1,0 +1,105 @@
+"""The mails of a case. Each stage's time counts from their delivery, so an outage of the mail server stops it."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from secrets import token_hex
+from uuid import UUID
+
+from billing.models import Invoice
+from billing.pricing.money import format_money
+from billing.selectors.balances import query_unpaid
+from billing.selectors.holds import WAITS_FOR_BUYER
+from billing.selectors.recipients import list_warned
+from billing.selectors.service import find_rules
+from provisioning.models import CaseStage, SanctionCase
+from tenants import mail
+from tenants.db_time import database_now
+from tenants.models import MailKind, Membership, Organization, OutgoingMail
+from tenants.models.organizations import IS_UNLIMITED
+from tenants.roles import Role
+from tenants.services.mails import queue_mail
+
+# Longer than the mail queue's own attempts take.
+RESEND_AFTER = timedelta(days=1)
+
+
+def send(case: SanctionCase) -> None:
+    """Queue the notice of the case's stage, in place of any earlier one. The caller saves the case."""
+    # A closure finds an organization's mails by this beginning.
+    case.notice_key = f"{case.organization_id} {token_hex(8)}"
+    case.noticed_at = None
+    kind = MailKind.UNUSED_CLUSTER if case.cluster_id else MailKind.DEBT_NOTICE
+    for address in _list_recipients(case):
+        queue_mail(kind=kind, address=address, subject_id=case.notice_key)
+
+
+def send_all_clear(case: SanctionCase) -> None:
+    """Tell a former debtor that its suspension is lifted."""
+    for address in _list_recipients(case):
+        queue_mail(kind=MailKind.DEBT_SETTLED, address=address, subject_id=str(case.organization_id))
+
+
+def confirm_delivery(case: SanctionCase, now: datetime) -> bool:
+    """Return whether each recipient has got or finally refused the notice. Queue it again where that is open."""
+    latest = {it.address: it for it in OutgoingMail.objects.filter(subject_id=case.notice_key).order_by("created_at")}
+    if not latest and _list_recipients(case):
+        send(case)
+        return False
+    undelivered = [row for row in latest.values() if not (row.sent_at or _is_refused_by_recipient(row))]
+    for row in undelivered:
+        if row.due_at is None and row.created_at + RESEND_AFTER <= now:
+            queue_mail(kind=MailKind(row.kind), address=row.address, subject_id=row.subject_id)
+    return not undelivered
+
+
+def register_topics() -> None:
+    """Tell the mail queue how to describe a case."""
+    mail.TOPIC_FINDERS[MailKind.DEBT_NOTICE] = _find_case
+    mail.TOPIC_FINDERS[MailKind.UNUSED_CLUSTER] = _find_case
+    mail.TOPIC_FINDERS[MailKind.DEBT_SETTLED] = _find_organization
+
+
+def _is_refused_by_recipient(row: OutgoingMail) -> bool:
+    if row.refused_at is None or row.due_at is not None:
+        return False
+    if row.suspected_at is None and row.attempts < mail.MAX_ATTEMPTS:
+        return True
+    # A refusal by policy, or a temporary one that never ended, may be the fault of our own server.
+    # It is the recipient's if other mail went out between two such refusals.
+    earlier = OutgoingMail.objects.filter(subject_id=row.subject_id, address=row.address).exclude(refused_at=None)
+    first_refused_at = earlier.earliest("refused_at").refused_at
+    return OutgoingMail.objects.filter(sent_at__gt=first_refused_at, sent_at__lte=row.refused_at).exists()
+
+
+def _list_recipients(case: SanctionCase) -> list[str]:
+    managers = Membership.objects.for_organization(case.organization_id).filter(
+        IS_UNLIMITED, role__in=(Role.OWNER, Role.ADMIN), user__is_active=True
+    )
+    payers = [] if case.cluster_id else list_warned(case.organization_id)
+    addresses = [*payers, *managers.values_list("user__email", flat=True)]
+    return sorted({address.lower(): address for address in addresses}.values())
+
+
+def _find_case(queued: OutgoingMail) -> mail.MailTopic | None:
+    cases = SanctionCase.objects.for_organization(UUID(queued.subject_id.split()[0]))
+    case = cases.filter(notice_key=queued.subject_id).first()
+    if case is None or (rules := find_rules()) is None:
+        return None
+    # The first notice names the day of the suspension, which a second one precedes.
+    wait = 2 * case.wait if case.stage == CaseStage.ANNOUNCED else case.wait
+    details: dict[str, object] = {"case": case, "rules": rules, "until": database_now() + wait}
+    if case.cluster:
+        path = f"/backups?organization={case.organization_id}"
+        if case.stage != CaseStage.DELETED:
+            path = f"/clusters/{case.cluster_id}"
+        return mail.MailTopic(case.cluster.name, path, details)
+    unpaid = query_unpaid().filter(organization=case.organization_id).order_by("due_on")
+    details["unpaid"] = [(row, format_money(row.balance, row.currency)) for row in unpaid]
+    details["drafts"] = Invoice.objects.for_organization(case.organization_id).filter(WAITS_FOR_BUYER).order_by("month")
+    return mail.MailTopic(case.organization.name, f"/payment?organization={case.organization_id}", details)
+
+
+def _find_organization(queued: OutgoingMail) -> mail.MailTopic | None:
+    row = Organization.objects.filter(pk=queued.subject_id, suspension_reason="", closes_at=None).first()
+    return mail.MailTopic(row.name, f"/clusters?organization={row.pk}") if row else None

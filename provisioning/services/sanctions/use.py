@@ -1,0 +1,96 @@
+"""Finds the free clusters that nobody uses. A cluster counts as used whenever that is unknown."""
+
+from __future__ import annotations
+
+import logging
+from datetime import datetime, timedelta
+
+from django.db.models import F, Q, QuerySet, Value
+from django.db.models.functions import Greatest, Now
+
+from billing.entitlements import plan_of
+from billing.models import ServiceRules
+from billing.plans import FREE
+from billing.providers import is_worth_collecting
+from billing.selectors.price_changes import query_organizations_on
+from billing.selectors.prices import load_current_prices
+from billing.selectors.service import is_approved
+from common.errors import Permanent, Temporary
+from provisioning import executor
+from provisioning.domain.cells import cell_of
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import Lifecycle, ObservedActivity
+from provisioning.models import Cluster, ClusterUse
+from provisioning.selectors.costs import estimate_organization
+from provisioning.selectors.sleep import runs_for_last_backup
+from provisioning.services.validating.spending import CUSTOMERS
+
+logger = logging.getLogger(__name__)
+
+# No whole day, so that the checks reach every hour of a sleep calendar.
+INTERVAL = timedelta(hours=17)
+
+
+def query_unchecked() -> QuerySet[Cluster]:
+    """Select the clusters on the free plan that are due for a look, those that have waited longest first."""
+    rows = Cluster.objects.counted().filter(organization__in=query_organizations_on(FREE.slug))
+    rows = rows.filter(Q(use=None) | Q(use__checked_at__lte=Now() - INTERVAL))
+    return rows.select_related("region", "size").order_by(F("use__checked_at").asc(nulls_first=True))
+
+
+def observe(row: Cluster, now: datetime) -> bool:
+    """Record any use since the last look. Return False if an engine should have answered and has not."""
+    use, _ = ClusterUse.objects.get_or_create(cluster=row)
+    should_answer = row.lifecycle == Lifecycle.RUNNING and row.was_healthy
+    activity = _read_activity(row) if should_answer else None
+    if use.has_work:
+        use.used_at = now
+    if activity:
+        # A cluster that was stopped before its first reading has not been used since.
+        is_new = activity.issued_keys != use.issued_keys
+        if activity.has_work or (is_new and not (use.issued_keys is None and runs_for_last_backup(row))):
+            use.used_at = now
+        use.has_work, use.issued_keys = activity.has_work, activity.issued_keys
+    ClusterUse.objects.filter(pk=use.pk).update(
+        used_at=Greatest("used_at", Value(use.used_at)),
+        checked_at=now,
+        has_work=use.has_work,
+        issued_keys=use.issued_keys,
+    )
+    return activity is not None or not should_answer
+
+
+def is_unused(row: Cluster, rules: ServiceRules, now: datetime) -> bool:
+    """Return whether the rules apply to a cluster, by its last observation and its team's last request."""
+    if not rules.unused_days or not supports(row.release_id, Feature.ACTIVITY) or row.is_organization_suspended:
+        return False
+    since = now - timedelta(days=rules.unused_days)
+    if not ClusterUse.objects.filter(cluster=row, used_at__lte=since).exists():
+        return False
+    return not row.operations.filter(actor_kind__in=CUSTOMERS, created_at__gt=since).exists() and _is_free(row)
+
+
+def _is_free(row: Cluster) -> bool:
+    key = row.organization_id
+    if plan_of(key).slug != FREE.slug or is_approved(key):
+        return False
+    prices = load_current_prices(key)
+    return prices is None or not is_worth_collecting(estimate_organization(key, prices), prices.currency)
+
+
+def _read_activity(row: Cluster) -> ObservedActivity | None:
+    if row.region.unreachable_since:
+        return None
+    by_cell: dict[int, ObservedActivity] = {}
+    try:
+        backend = executor.backend_of(row.region_id, row.region.backend)
+        for node_id in range(row.size.nodes):
+            cell = cell_of(row.size, node_id)
+            if cell not in by_cell and (usage := backend.read_usage(row.pk, node_id, cell)) and usage.activity:
+                by_cell[cell] = usage.activity
+    except (Temporary, Permanent) as error:
+        logger.warning("reading the activity failed: %s", error.message, extra={"cluster_id": row.pk})
+    if len(by_cell) < row.size.cells:
+        return None
+    cells = by_cell.values()
+    return ObservedActivity(any(it.has_work for it in cells), sum(it.issued_keys for it in cells))

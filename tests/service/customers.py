@@ -1,0 +1,162 @@
+"""How the customers of the simulated year behave, and what each of them observes."""
+
+from datetime import date
+
+import pytest
+
+from billing.enums import DisputeStatus, PaymentOutcome
+from billing.errors import CardRequired
+from billing.selectors.balances import query_unpaid
+from provisioning.domain.spec import ObservedActivity
+from provisioning.services import buying
+from tests.service.ledger import Ledger, bounds_of
+from tests.service.market import DAY, START, MailServer, actor_of, subjects_for
+
+MONTHS = [date(START.year, number, 1) for number in range(1, 13)]
+# From the manual: the review, the term of payment, the grace, and two notices.
+LEAST_TIME_TO_PAY = (3 + 14 + 14 + 14) * DAY
+LEAST_TIME_UNUSED = (30 + 14) * DAY
+STRIPE_MINIMUM = 50
+
+
+class Customer:
+    """Has a small cluster and a card that pays."""
+
+    size = "small"
+
+    def __init__(self, market, random, number, turn_days):
+        self.market, self.random = market, random
+        self.person = market.sign_up(f"{type(self).__name__} {number}")
+        self.key = str(self.person.organization.pk)
+        self.ledger = Ledger([(market.now, "free")])
+        self.used_at = market.now
+        # When its behaviour changes, if it does.
+        self.turns_at = market.now + random.randint(0, turn_days) * DAY
+        self.run = None
+        self.stops = 0
+        self.is_reachable = True
+        self.prepare()
+        self.cluster = market.create(self.person, self.size)
+        self.disk = self.ledger.open("disk", market.now)
+        self.watch()
+
+    def __repr__(self):
+        return self.person.organization.name
+
+    def prepare(self):
+        self.market.add_card(self.person)
+        if self.random.random() < 0.5:
+            self.switch_plan()
+
+    def act(self):
+        """Spend a day."""
+
+    def switch_plan(self):
+        plan = "team" if self.ledger.plans[-1][1] == "free" else "free"
+        buying.change_plan(actor=actor_of(self.person), plan=plan)
+        self.ledger.plans.append((self.market.now, plan))
+
+    def owes(self, month):
+        return self.ledger.total(month) - self.market.bank.sum_kept(self.key, month)
+
+    def may_be_stopped(self):
+        old = [it for it in MONTHS if bounds_of(it)[1] + LEAST_TIME_TO_PAY <= self.market.now]
+        return any(self.owes(month) >= STRIPE_MINIMUM for month in old)
+
+    def watch(self):
+        """Note in the ledger whether the region runs the engine. No customer stops one itself."""
+        runs = self.market.runs(self.cluster)
+        if runs and not self.run:
+            self.run = self.ledger.open(self.size, self.market.now)
+        elif self.run and not runs:
+            assert self.may_be_stopped(), f"{self} was stopped in good standing on {self.market.now}."
+            warnings = [it for it in subjects_for(self.person) if "will be suspended" in it]
+            assert len(warnings) >= 2 or not self.is_reachable, f"{self} was stopped without notice."
+            self.run.until = self.market.now
+            self.run = None
+            self.stops += 1
+
+
+class PlanChanger(Customer):
+    def act(self):
+        if self.random.random() < 0.05:
+            self.switch_plan()
+
+
+class NonPayer(Customer):
+    """Its card never has funds."""
+
+    def prepare(self):
+        super().prepare()
+        self.market.bank.without_funds.add(self.key)
+
+
+class LatePayer(NonPayer):
+    """Pays everything by hand, some days or weeks after a due date."""
+
+    patience_days = 40
+
+    def act(self):
+        unpaid = query_unpaid().filter(organization=self.key)
+        if self.market.bank.is_down or not unpaid.filter(due_on__lt=self.market.now - self.patience_days * DAY):
+            return
+        for _ in range(unpaid.count()):
+            self.market.tick(300)
+            self.market.pay_oldest(self.person)
+        self.market.tick(30)
+        assert self.run, f"{self} has paid, and is still stopped."
+        self.patience_days = self.random.randint(1, 45)
+
+
+class Vanisher(Customer):
+    """Pays until its card and its mailbox are gone."""
+
+    def act(self):
+        if self.market.now >= self.turns_at:
+            self.market.bank.cards.pop(self.key, None)
+            MailServer.replies[self.person.user.email] = 550, b"5.1.1 No such user"
+            self.is_reachable = False
+
+
+class Disputer(Customer):
+    """Disputes one charge, and never pays it again. The bank decides some weeks later."""
+
+    charge = decided_at = None
+
+    def act(self):
+        bank, now = self.market.bank, self.market.now
+        paid = [it for it in bank.list_charges(self.key) if it.outcome is PaymentOutcome.SUCCEEDED]
+        if self.charge is None and paid and now >= self.turns_at:
+            self.charge = paid[-1]
+            self.decided_at = now + self.random.randint(10, 50) * DAY
+            bank.dispute(self.charge.id)
+        elif self.decided_at and now >= self.decided_at:
+            self.decided_at = None
+            bank.dispute(self.charge.id, self.random.choice([DisputeStatus.WON, DisputeStatus.LOST]))
+
+
+class FreeUser(Customer):
+    """Has no card, tries to get more than is free, and evaluates a decision every few weeks."""
+
+    size = "micro"
+
+    def prepare(self):
+        with pytest.raises(CardRequired):
+            self.market.create(self.person, "small")
+
+    def act(self):
+        if self.market.now >= self.used_at + 35 * DAY:
+            self.used_at = self.market.now
+            self.market.activity[self.cluster.pk] = ObservedActivity(False, self.used_at.toordinal())
+
+    def may_be_stopped(self):
+        return self.market.now >= self.used_at + LEAST_TIME_UNUSED
+
+
+class FreeLeaver(FreeUser):
+    def act(self):
+        if self.market.now < self.turns_at:
+            super().act()
+
+
+KINDS = (PlanChanger, NonPayer, LatePayer, FreeLeaver, Disputer, Vanisher, FreeUser, Customer)

@@ -1,0 +1,316 @@
+"""From an unpaid invoice to a closure, and back."""
+
+import pytest
+from django.db.models.functions import Now
+
+from billing.models import BillingAccount, Invoice, Payer, ServiceRules
+from billing.selectors.arrears import load_arrears_notice
+from billing.selectors.balances import query_unpaid
+from billing.services.collecting.arrears import grant_time
+from provisioning import services
+from provisioning.admin import revenue
+from provisioning.models import Backup, Installation, SanctionCase
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
+from provisioning.services import buying, stale_database
+from tenants.models import Closure
+from tests.billing.invoice_rows import adjust
+from tests.console.pages import text_of
+from tests.factories import make_person
+from tests.provisioning.api.conftest import cluster_body
+from tests.provisioning.helpers import OPERATOR, create_backup
+from tests.provisioning.rows import make_backup
+from tests.service.market import DAY, actor_of, operate, subjects_for
+
+pytestmark = pytest.mark.django_db
+# These take a second or more, because they pass several months.
+slow = pytest.mark.product
+
+
+@pytest.fixture
+def ada(market):
+    """An owner on the plan Team, whose card has no funds."""
+    person = market.sign_up()
+    market.add_card(person)
+    buying.change_plan(actor=person.actor, plan="team")
+    market.bank.without_funds.add(str(person.organization.pk))
+    return person
+
+
+@pytest.fixture
+def orders(market, ada):
+    return market.create(ada)
+
+
+def pay_by_new_card(market, person):
+    market.add_card(person)
+    market.tick(30)
+
+
+def stage():
+    return SanctionCase.objects.get().stage
+
+
+@slow
+def test_a_debt_ends_in_a_closure_without_an_operator(market, ada, orders, api):
+    other = market.sign_up("Second", ada.user)
+    market.add_card(other)
+    market.run_until(ada, "warned")
+    assert market.runs(orders)
+    market.run_until(ada, "suspended")
+    assert not market.runs(orders)
+    market.run_until(ada, "closing")
+    assert orders.pk not in market.region.clusters
+    assert Backup.objects.get(state="completed").verified_at
+
+    for _ in range(12):
+        market.pass_days(9)
+
+    assert Closure.objects.get().state == "completed"
+    assert not query_unpaid().exists()
+    assert [it for it in subjects_for(ada) if "“Acorn”" in it and "being closed" not in it] == [
+        "Reminder: “Acorn” will be suspended unless it pays",
+        "Last reminder: “Acorn” will be suspended unless it pays",
+        "“Acorn” is suspended until it pays",
+        "The clusters of “Acorn” will be deleted",
+        "The clusters of “Acorn” were deleted",
+        "Last notice: “Acorn” will be closed",
+    ]
+    february = revenue.overview("2041-02", is_fresh=True)
+    assert (february["total"], february["written_off"]) == ("€0.00", "€76.13")  # 29 + 672 * (0.07 + 0.10 / 730)
+    assert api(other).post("/api/v1/clusters", cluster_body(), format="json").json()["code"] == "in_arrears"
+    operate("lift-suspension", ada.organization)
+    assert market.create(other)
+
+
+@slow
+def test_a_debtor_raises_no_cost_here_or_in_its_other_organizations(market, ada, orders, api):
+    other = market.sign_up("Second", ada.user)
+    market.add_card(other)
+    paused = market.create(ada, name="paused")
+    backup = create_backup(ada, paused)
+    services.suspend_cluster(actor=ada.actor, cluster_id=paused.pk)
+    market.run_until(ada, "announced")
+    requests = [
+        (ada, "post", f"clusters/{orders.pk}/resize", {"plan_type": "small-plus"}),
+        (ada, "post", f"clusters/{orders.pk}/backups", {}),
+        (ada, "patch", f"clusters/{orders.pk}", {"backups_kept": 50}),
+        (ada, "patch", f"clusters/{orders.pk}", {"backup_every_hours": 1}),
+        (ada, "post", f"clusters/{paused.pk}/resume", {}),
+        (ada, "post", f"clusters/{paused.pk}/restore-backup", {"backup": str(backup.pk)}),
+        (other, "post", "clusters", cluster_body()),
+        (other, "post", "billing/plan", {"plan": "team"}),
+    ]
+
+    answers = [getattr(api(who), verb)(f"/api/v1/{path}", body, format="json") for who, verb, path, body in requests]
+
+    assert [it.json().get("code") for it in answers] == ["in_arrears"] * len(requests)
+    assert services.resize_cluster(actor=ada.actor, cluster_id=orders.pk, size="micro")
+    assert buying.change_plan(actor=ada.actor, plan="free")
+    assert revenue.overview(None, is_fresh=True)["total"] == "€0.00"
+
+
+@slow
+def test_payment_lifts_the_suspension_within_a_minute_without_any_event(market, ada, orders, browser):
+    market.run_until(ada, "suspended")
+    assert "Paying the overdue invoices lifts that" in text_of(browser(ada), "/clusters")
+
+    for _ in query_unpaid().filter(receivable__restricted_from__lte=Now()):
+        market.pay_oldest(ada)
+        market.tick(30)
+
+    assert market.runs(orders)
+    market.tick()
+    assert subjects_for(ada)[-1] == "“Acorn” is no longer suspended"
+
+
+@slow
+@pytest.mark.parametrize("when", ["warned", "suspended"])
+def test_payment_lifts_no_operators_suspension(market, ada, orders, when):
+    market.run_until(ada, when)
+    operate("suspend", ada.organization)
+    market.run_until(ada, "suspended")
+
+    pay_by_new_card(market, ada)
+    market.tick(600)
+
+    assert not SanctionCase.objects.exists()
+    assert not market.runs(orders)
+    assert actor_of(ada).suspension_reason == "We have talked."
+
+
+@slow
+def test_an_operators_suspension_keeps_the_data_and_its_end_forgives_no_debt(market, ada, orders):
+    market.run_until(ada, "last_notice")
+    operate("suspend", ada.organization)
+    market.pass_days(100)
+
+    operate("lift-suspension", ada.organization)
+
+    assert stage() == "last_notice"
+    assert actor_of(ada).is_suspended_for_debt
+
+
+@slow
+def test_payment_undoes_the_closure_and_the_backup_restores(market, ada, orders, api):
+    market.run_until(ada, "closing")
+
+    pay_by_new_card(market, ada)
+
+    assert not Closure.objects.exists()
+    body = cluster_body(from_backup=str(Backup.objects.get().pk))
+    assert api(ada).post("/api/v1/clusters", body, format="json").status_code == 202
+
+
+@slow
+def test_payment_during_the_last_backup_resumes_only_what_ran_before(market, ada, orders):
+    paused = market.create(ada, name="paused")
+    services.suspend_cluster(actor=ada.actor, cluster_id=paused.pk)
+    market.run_until(ada, "last_notice")
+    market.tick(8 * DAY.total_seconds())
+    assert market.runs(paused)
+
+    pay_by_new_card(market, ada)
+
+    assert (market.runs(orders), market.runs(paused)) == (True, False)
+
+
+@slow
+def test_a_backup_that_later_work_may_have_followed_is_not_the_last(market, ada, orders):
+    market.run_until(ada, "suspended")
+    operate("lift-suspension", ada.organization)
+    market.reconcile()
+    make_backup(orders, verified_at=market.now)
+    operate("release-case", ada.organization)
+
+    announced_at = market.run_until(ada, "last_notice").noticed_at
+    market.run_until(ada, "deleted")
+
+    assert Backup.objects.get(created_at__gt=announced_at).verified_at
+
+
+@slow
+def test_the_provider_is_asked_before_a_suspension(market, ada, orders):
+    market.run_until(ada, "warned")
+    market.skip(8 * DAY)
+    market.bank.enter_card(str(ada.organization.pk))
+    Payer.objects.update(due_at=market.now + DAY)
+
+    market.tick()
+
+    assert not SanctionCase.objects.exists()
+    assert not orders.operations.filter(kind="suspend").exists()
+
+
+@slow
+def test_nothing_happens_while_the_provider_is_down(market, ada, orders):
+    market.run_until(ada, "warned")
+    market.bank.is_down = True
+
+    market.pass_days(50)
+    market.pass_days(50)
+
+    assert market.runs(orders)
+    assert "payment provider" in OPERATOR_ALERTS["cases"].select(SanctionCase.objects).get().waits_for
+
+
+@slow
+@pytest.mark.parametrize("reply", [None, (451, b"Try later"), (550, b"5.7.1 Not allowed")])
+def test_an_outage_of_our_mail_stops_the_clock(market, ada, orders, mail_server, reply):
+    market.run_until(ada, "announced")
+    mail_server.is_down = reply is None
+    mail_server.replies[ada.user.email] = reply
+    for _ in range(3):
+        market.pass_days(8)
+    mail_server.is_down = False
+    mail_server.replies.clear()
+
+    market.pass_days(2)
+    market.pass_days(6)
+    assert market.runs(orders)
+    market.pass_days(2)
+    assert not market.runs(orders)
+
+
+@slow
+@pytest.mark.parametrize("reply", [(550, b"5.1.1 No such user"), (550, b"5.7.1 Blocked"), (452, b"4.2.2 Full")])
+def test_a_recipients_refusal_does_not_stop_the_clock(market, ada, orders, mail_server, reply):
+    make_person(ada.organization, role="billing")
+    mail_server.replies[ada.user.email] = reply
+
+    market.run_until(ada, "suspended")
+
+    assert not market.runs(orders)
+
+
+@slow
+@pytest.mark.parametrize("held_at", ["warned", "closing"])
+def test_an_operator_holds_a_case_and_its_release_gives_new_notice(market, ada, orders, held_at):
+    market.run_until(ada, held_at)
+    operate("hold-case", ada.organization)
+    market.pass_days(100)
+
+    operate("release-case", ada.organization)
+    market.pass_days(1)
+    market.pass_days(6)
+
+    assert stage() == held_at
+    assert not Closure.objects.exclude(state="scheduled").exists()
+    market.pass_days(2)
+    assert stage() != held_at
+
+
+@slow
+@pytest.mark.parametrize("way", ["lift", "more time", "no suspensions", "no rules"])
+def test_an_operator_ends_a_suspension_for_debt(market, ada, orders, way):
+    market.run_until(ada, "suspended")
+
+    if way == "lift":
+        operate("lift-suspension", ada.organization)
+    elif way == "more time":
+        grant_time(actor=OPERATOR, organization_id=ada.organization.pk, until=market.now + 30 * DAY, now=market.now)
+    elif way == "no suspensions":
+        ServiceRules.objects.update(suspends_debtors=False)
+    else:
+        ServiceRules.objects.all().delete()
+    market.pass_days(2)
+
+    assert market.runs(orders)
+
+
+@slow
+def test_a_restored_database_repeats_the_notice(market, ada, orders):
+    market.run_until(ada, "warned")
+    stale_database.advance_sequence()
+    Installation.objects.update(stale_since=Now())
+    market.pass_days(30)
+
+    stale_database.acknowledge(actor=OPERATOR)
+    market.pass_days(1)
+
+    assert market.runs(orders)
+    assert sum(it.startswith("Last reminder") for it in subjects_for(ada)) == 2
+
+
+@slow
+def test_withheld_billing_details_end_in_a_closure_too(market, ada, orders):
+    BillingAccount.objects.update(street="")
+
+    market.run_until(ada, "closed")
+    for _ in range(8):
+        market.pass_days(9)
+
+    assert Closure.objects.get().state == "completed"
+    assert not OPERATOR_ALERTS["drafts"].select(Invoice.objects.all()).exists()
+    february = revenue.overview("2041-02", is_fresh=True)
+    assert (february["total"], february["doubtful"]) == ("€0.00", "€76.13")
+
+
+def test_a_held_draft_that_is_too_small_to_charge_is_no_debt(market):
+    person = market.sign_up()
+    adjust(person.organization, 2, now=market.now)
+
+    for _ in range(3):
+        market.pass_days(32)
+
+    assert Invoice.objects.get().waits_for_buyer
+    assert load_arrears_notice(person.organization.pk) is None
