@@ -6,7 +6,7 @@ import asyncio
 import io
 import socket
 from functools import cache
-from http.client import HTTPResponse
+from http.client import HTTPResponse, IncompleteRead
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Final, cast
 
@@ -58,4 +58,8 @@ async def send_request(
             writer.transport.abort()
     with HTTPResponse(cast(socket.socket, SimpleNamespace(makefile=lambda _: io.BytesIO(content)))) as response:
         response.begin()
-        return response.status, response.headers.get("retry-after", ""), response.read(_MAX_RESPONSE_BYTES)
+        answer = response.read(_MAX_RESPONSE_BYTES)
+        # With a size, `read` accepts a body that ends early. The start of a number would pass for another number.
+        if response.length:
+            raise IncompleteRead(answer)
+        return response.status, response.headers.get("retry-after", ""), answer

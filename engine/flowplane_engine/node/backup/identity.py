@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
     from flowplane_engine.storage.backup_location import StoreSettings
 
+_TIMEOUT_SECONDS = 5.0
+
 
 class StoreIdentity(providers.Provider):
     """Hides the library's errors, which quote the identity token or the file with the key."""
@@ -45,7 +47,7 @@ def _choose_provider(store: StoreSettings, retries: RetryRule) -> providers.Prov
     if kind is None or kind == "access_key":
         return providers.EnvAWSProvider()
     # A retry by urllib3 would log the URL.
-    pool = RetryingPool(retries, timeout=5.0, retries=False, ssl_context=make_client_context())
+    pool = RetryingPool(retries, timeout=_TIMEOUT_SECONDS, retries=False, ssl_context=make_client_context())
     if kind == "container":
         return providers.IamAwsProvider(http_client=pool)
     return providers.WebIdentityProvider(
