@@ -23,6 +23,7 @@ from flowplane_engine.core.commands.external_tasks import ExternalWork, work_on_
 from flowplane_engine.core.commands.failed_requests import DeferredRequests, fail_subscription
 from flowplane_engine.core.commands.housekeeping import DueItemFailed
 from flowplane_engine.core.commands.incidents import resolve_incident
+from flowplane_engine.core.commands.job_leases import ANY_LEASE, check_lease, lease_jobs
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import (
     Modification,
@@ -620,10 +621,19 @@ class Engine:
     # Jobs and incidents ---------------------------------------------------------------------------------------------
 
     def activate_jobs(
-        self, job_type: str, limit: int, timeout_ms: int, worker: str = "", keys: Sequence[int] = ()
+        self,
+        job_type: str,
+        limit: int,
+        timeout_ms: int,
+        worker: str = "",
+        keys: Sequence[int] = (),
+        lease_seed: str = "",
     ) -> list[Job]:
         """Activate up to `limit` jobs for a worker until the timeout: the first ones, or those among `keys`."""
-        return self._jobs.activate(job_type, limit, timeout_ms, worker, keys)
+        jobs = self._jobs.activate(job_type, limit, timeout_ms, worker, keys)
+        if lease_seed:
+            lease_jobs(self._tokens, jobs, lease_seed)
+        return jobs
 
     def job_headers(self, job: Job) -> bytes:
         """Return the headers for a job's worker as JSON."""
@@ -645,9 +655,15 @@ class Engine:
         return visible
 
     def complete_job(
-        self, key: int, variables: bytes = NO_VARIABLES, result: JobResult = NO_RESULT, action: str = ""
+        self,
+        key: int,
+        variables: bytes = NO_VARIABLES,
+        result: JobResult = NO_RESULT,
+        action: str = "",
+        lease: str = ANY_LEASE,
     ) -> PendingChange | None:
         """Complete a job with its result and continue the process. `action` is for the listeners of a user task."""
+        check_lease(self.state, key, lease)
         change = self._jobs.complete(key, variables, result, action)
         self._execution.run()
         return change
@@ -661,13 +677,18 @@ class Engine:
         variables: bytes = NO_VARIABLES,
         *,
         is_manual: bool = False,
+        lease: str = ANY_LEASE,
     ) -> None:
         """Schedule a retry of a job, or raise an incident. A person may also fail one that no worker has."""
+        check_lease(self.state, key, lease)
         self._jobs.fail(key, retries, retry_back_off_ms, message, variables, is_manual=is_manual)
         self._execution.run()
 
-    def throw_error(self, key: int, code: str, message: str = "", variables: bytes = NO_VARIABLES) -> None:
+    def throw_error(
+        self, key: int, code: str, message: str = "", variables: bytes = NO_VARIABLES, lease: str = ANY_LEASE
+    ) -> None:
         """Raise a BPMN error out of a job."""
+        check_lease(self.state, key, lease)
         self._jobs.throw_error(key, code, message, variables)
         self._execution.run()
 
@@ -680,12 +701,14 @@ class Engine:
         """Release an activated job that was not delivered to its worker."""
         self._jobs.release(key)
 
-    def update_job_retries(self, key: int, retries: int) -> None:
+    def update_job_retries(self, key: int, retries: int, lease: str = ANY_LEASE) -> None:
         """Set a job's remaining retries."""
+        check_lease(self.state, key, lease)
         self._jobs.update_retries(key, retries)
 
-    def update_job_timeout(self, key: int, timeout_ms: int) -> None:
+    def update_job_timeout(self, key: int, timeout_ms: int, lease: str = ANY_LEASE) -> None:
         """Set a new deadline for an activated job, counted from now."""
+        check_lease(self.state, key, lease)
         self._jobs.update_timeout(key, timeout_ms)
 
     def resolve_incident(self, key: int) -> None:

@@ -45,6 +45,7 @@ from flowplane_engine.view.queries.searches import incidents as incident_searche
 from flowplane_engine.view.queries.searches import instances as instance_searches
 from flowplane_engine.view.queries.searches import jobs as job_searches
 from flowplane_engine.view.queries.searches import paths as path_searches
+from flowplane_engine.view.queries.searches import subscription_counts
 from flowplane_engine.view.queries.searches import subscriptions as subscription_searches
 from flowplane_engine.view.queries.searches import user_tasks as user_task_searches
 from flowplane_engine.view.queries.searches import variables as variable_searches
@@ -121,6 +122,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     definition_searches.route,
     job_searches.route,
     subscription_searches.route,
+    subscription_counts.route,
     variable_searches.route,
     user_task_searches.route,
     decision_searches.route,

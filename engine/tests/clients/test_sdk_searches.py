@@ -171,3 +171,23 @@ def test_every_filter_and_order_of_the_client_is_served_or_refused(client, shop,
         values = [it[field] for it in send(filter=own, sort=[{"field": field, "order": "DESC"}]).json()["items"]]
         values = [int(it) if str(it).isdigit() else it for it in values if it is not None]
         assert field == "value" or values == sorted(values, reverse=True), field
+
+
+def test_a_leased_job_leads_to_subscriptions_that_are_counted(client, tmp_path):
+    model = process(start(), service_task("lend"), catch("back", message("returned", "=1")), end(), process_id="loan")
+    (file := tmp_path / "loan.bpmn").write_bytes(model)
+    client.deploy_resources_from_files([file])
+    poll = models.JobActivationRequest(type_="lend", timeout=60_000, max_jobs_to_activate=1, with_lease=True)
+    for _ in range(2):
+        client.create_process_instance(data=models.ProcessCreationById(process_definition_id="loan"))
+        (job,) = client.activate_jobs(data=poll).jobs
+        assert job.job_lease_token
+        client.complete_job(job.job_key, data=models.JobCompletionRequest(job_lease_token=job.job_lease_token))
+    query = models.ProcessDefinitionMessageSubscriptionStatisticsQuery.from_dict(
+        {"filter": {"messageName": "returned"}}
+    )
+
+    (found,) = client.get_process_definition_message_subscription_statistics(data=query).items
+
+    assert found.process_definition_key == job.process_definition_key
+    assert (found.active_subscriptions, found.process_instances_with_active_subscriptions) == (2, 2)

@@ -84,6 +84,7 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
                 wait.priority,
                 wait.worker,
                 wait.failure,
+                wait.lease,
             )
         case Timer():
             return rows.TimerRow(
@@ -184,6 +185,7 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
             job.due = row.due
             job.worker = intern(row.worker)
             job.failure = row.failure
+            job.lease = row.lease
             return job
         case rows.TimerRow():
             element = element_of(owner, row.element)

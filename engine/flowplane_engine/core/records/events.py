@@ -185,6 +185,13 @@ class JobActivated(Event, tag=11):
     worker: str = ""
 
 
+class JobLeased(Event, tag=120):
+    """Until the job's next activation, a worker's report must bring this token."""
+
+    key: int
+    token: str
+
+
 class JobReleased(Event, tag=12):
     """The job can be activated again. With `is_unlocked`, its last worker can no longer report on it by name."""
 

@@ -248,6 +248,7 @@ class State:
             e.CompensationStarted: self._start_compensation,
             e.JobCreated: self._create_job,
             e.JobActivated: self._activate_job,
+            e.JobLeased: self._lease_job,
             e.JobReleased: self._release_job,
             e.JobFailed: self._fail_job,
             e.JobRetriesUpdated: self._update_retries,
@@ -583,7 +584,11 @@ class State:
         if job.type in self.limited_jobs:
             self.limited_jobs[job.type].add(job.key)
         job.worker = intern(event.worker)
+        job.lease = ""
         self.due.schedule(job, event.deadline)
+
+    def _lease_job(self, event: e.JobLeased) -> None:
+        self._job(event.key).lease = event.token
 
     def _release_job(self, event: e.JobReleased) -> None:
         job = self._job(event.key)

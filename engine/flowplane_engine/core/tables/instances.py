@@ -306,6 +306,7 @@ class Job(_Wait):
         "is_active",
         "is_blocked",
         "kind",
+        "lease",
         "listener_event",
         "own_headers",
         "priority",
@@ -337,6 +338,8 @@ class Job(_Wait):
         self.rank = key
         # Who has last activated it.
         self.worker = ""
+        # The token of that activation, if its worker has asked for one.
+        self.lease = ""
         # The message and details of an external task's last failure. None means that nobody has set its retries.
         self.failure: tuple[str, str] | None = None
         self.is_active = False

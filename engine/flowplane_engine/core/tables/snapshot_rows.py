@@ -107,6 +107,7 @@ class JobRow(_Row, tag_field="kind", tag=1):
     priority: int = 0
     worker: str = ""
     failure: tuple[str, str] | None = None
+    lease: str = ""
 
 
 class TimerRow(_Row, tag_field="kind", tag=2):

@@ -34,11 +34,18 @@ ADDED_FIELDS: Final = {
         # This holds a `ListenerEvent`, because `listenerEventType` has no value for two of the events.
         AddedField("exactListenerEvent", 1002, "int32"),
         AddedField("jobPriority", 1010, "int32"),
+        AddedField("jobLeaseToken", 1020, "string"),
     ],
+    "ActivateJobsRequest": [AddedField("withLease", 1020, "bool")],
     "CompleteJobRequest": [
         # These are the parts of one `JobResult`. Protocol buffers merge a message that is sent several times.
         AddedField("result", 3, "bytes", is_repeated=True),
+        AddedField("jobLeaseToken", 1020, "string"),
     ],
+    "FailJobRequest": [AddedField("jobLeaseToken", 1020, "string")],
+    "ThrowErrorRequest": [AddedField("jobLeaseToken", 1020, "string")],
+    "UpdateJobRetriesRequest": [AddedField("jobLeaseToken", 1020, "string")],
+    "UpdateJobTimeoutRequest": [AddedField("jobLeaseToken", 1020, "string")],
     "CreateProcessInstanceRequest": [
         # Each is a `RuntimeInstruction`.
         AddedField("runtimeInstructions", 8, "bytes", is_repeated=True),

@@ -16,10 +16,32 @@ class ActivatedJob(gateway_pb2.ActivatedJob):  # type: ignore[misc]
     rootProcessInstanceKey: str
     exactListenerEvent: int
     jobPriority: int
+    jobLeaseToken: str
     def __init__(self, **fields: Any) -> None: ...
 
 class CompleteJobRequest(gateway_pb2.CompleteJobRequest):  # type: ignore[misc]
     result: MutableSequence[bytes]
+    jobLeaseToken: str
+    def __init__(self, **fields: Any) -> None: ...
+
+class ActivateJobsRequest(gateway_pb2.ActivateJobsRequest):  # type: ignore[misc]
+    withLease: bool
+    def __init__(self, **fields: Any) -> None: ...
+
+class FailJobRequest(gateway_pb2.FailJobRequest):  # type: ignore[misc]
+    jobLeaseToken: str
+    def __init__(self, **fields: Any) -> None: ...
+
+class ThrowErrorRequest(gateway_pb2.ThrowErrorRequest):  # type: ignore[misc]
+    jobLeaseToken: str
+    def __init__(self, **fields: Any) -> None: ...
+
+class UpdateJobRetriesRequest(gateway_pb2.UpdateJobRetriesRequest):  # type: ignore[misc]
+    jobLeaseToken: str
+    def __init__(self, **fields: Any) -> None: ...
+
+class UpdateJobTimeoutRequest(gateway_pb2.UpdateJobTimeoutRequest):  # type: ignore[misc]
+    jobLeaseToken: str
     def __init__(self, **fields: Any) -> None: ...
 
 class CreateProcessInstanceRequest(gateway_pb2.CreateProcessInstanceRequest):  # type: ignore[misc]

@@ -9,6 +9,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.commands.job_leases import check_lease_support
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.gateway.calls.jobs import PUSHED_JOBS, check_worker, read_request, read_wait_ms
@@ -42,6 +43,8 @@ class RoutedJobCalls:
     async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
         wait_ms = read_wait_ms(request)
+        if request.withLease:
+            check_lease_support(self._node.find_common_format())
         remaining = request.maxJobsToActivate
         if not wait_ms:
             hold_until = inf

@@ -213,7 +213,13 @@ class JobDispatcher:
             else:
                 began = None
             jobs = self._host.execute(
-                engine.activate_jobs, request.type, count, request.timeout_ms, request.worker, request.keys
+                engine.activate_jobs,
+                request.type,
+                count,
+                request.timeout_ms,
+                request.worker,
+                request.keys,
+                request.lease_seed,
             )
             is_full = False
             for job in jobs:

@@ -46,6 +46,7 @@ class JobRequest(Generic[T]):
         size_of: the bytes that a description takes.
         fetch: asks a partition that another node leads for a number of jobs.
         keys: unless it is empty, only these jobs are activated. Such a request must not wait.
+        lease_seed: unless it is empty, the jobs get leases. Such a request has only one response.
     """
 
     type: str
@@ -57,6 +58,7 @@ class JobRequest(Generic[T]):
     size_of: Callable[[T], int]
     fetch: Callable[[int, int], Awaitable[list[HandedJob]]] | None = None
     keys: tuple[int, ...] = ()
+    lease_seed: str = ""
 
 
 class JobSource(Protocol):

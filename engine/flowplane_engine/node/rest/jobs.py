@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 _CONSTANT_MEMBERS: Final = {
     "tenantId": DEFAULT_TENANT,
     "physicalTenantId": "default",
-    "jobLeaseToken": None,
 }
 
 route = make_router(FIRST_REST, scopes=(Scope.WORK_JOBS,), spread=Spread.OWN_CELL)
@@ -39,6 +38,7 @@ class _PollBody(Body):
     request_timeout: Int64 = 0
     tenant_ids: list[str] = []
     tenant_filter: str = ""
+    with_lease: bool = False
 
 
 # Unknown members of a result are ignored, as they always were.
@@ -79,17 +79,21 @@ class _Result(Part, forbid_unknown_fields=False):
         )
 
 
-class _JobResultBody(BodyWithVariables):
+class _ReportBody(BodyWithVariables, kw_only=True):
+    job_lease_token: str = ""
+
+
+class _JobResultBody(_ReportBody):
     result: msgspec.Raw = EMPTY
 
 
-class _FailureBody(BodyWithVariables):
+class _FailureBody(_ReportBody):
     retries: Int32 = 0
     error_message: str = ""
     retry_back_off: Int64 = 0
 
 
-class _ErrorBody(BodyWithVariables):
+class _ErrorBody(_ReportBody):
     error_code: str
     error_message: str = ""
 
@@ -102,6 +106,7 @@ class _JobChanges(Part):
 
 class _JobChangeBody(Body):
     changeset: _JobChanges
+    job_lease_token: str = ""
 
 
 @route("POST", "/jobs/activation")
@@ -115,6 +120,7 @@ async def _activate(request: RestRequest) -> dict[str, Any]:
         fetchVariable=body.fetch_variable,
         requestTimeout=body.request_timeout,
         tenantIds=body.tenant_ids,
+        withLease=body.with_lease,
     )
     async with aclosing(request.call("ActivateJobs", poll)) as responses:
         return {"jobs": [_describe(job) async for response in responses for job in response.jobs]}
@@ -138,6 +144,7 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
         "worker": job.worker,
         "retries": job.retries,
         "priority": job.jobPriority,
+        "jobLeaseToken": job.jobLeaseToken or None,
         "deadline": job.deadline,
         "variables": msgspec.Raw(job.variables),
         **describe_kind(job),
@@ -148,7 +155,7 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
 @route("POST", "/jobs/{key}/completion")
 async def _complete(request: RestRequest) -> None:
     body = request.read(_JobResultBody)
-    completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text)
+    completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text, jobLeaseToken=body.job_lease_token)
     if body.result != EMPTY:
         try:
             result = msgspec.json.decode(body.result, type=_Result, strict=False).to_message()
@@ -167,6 +174,7 @@ async def _fail(request: RestRequest) -> None:
         errorMessage=body.error_message,
         retryBackOff=body.retry_back_off,
         variables=body.text,
+        jobLeaseToken=body.job_lease_token,
     )
     await request.call("FailJob", failure)
 
@@ -175,14 +183,19 @@ async def _fail(request: RestRequest) -> None:
 async def _throw_error(request: RestRequest) -> None:
     body = request.read(_ErrorBody)
     error = gateway.ThrowErrorRequest(
-        jobKey=request.key, errorCode=body.error_code, errorMessage=body.error_message, variables=body.text
+        jobKey=request.key,
+        errorCode=body.error_code,
+        errorMessage=body.error_message,
+        variables=body.text,
+        jobLeaseToken=body.job_lease_token,
     )
     await request.call("ThrowError", error)
 
 
 @route("PATCH", "/jobs/{key}")
 async def _change(request: RestRequest) -> None:
-    changes = request.read(_JobChangeBody).changeset
+    body = request.read(_JobChangeBody)
+    changes = body.changeset
     if changes.retries is None and changes.timeout is None:
         raise invalid_argument("The changeset needs retries or a timeout.")
     # These are two commands, so nothing must be left that refuses only the second.
@@ -190,9 +203,15 @@ async def _change(request: RestRequest) -> None:
         raise invalid_argument(f"Retries must be above 0, not {changes.retries}.")
     if changes.timeout is not None:
         await request.call(
-            "UpdateJobTimeout", gateway.UpdateJobTimeoutRequest(jobKey=request.key, timeout=changes.timeout)
+            "UpdateJobTimeout",
+            gateway.UpdateJobTimeoutRequest(
+                jobKey=request.key, timeout=changes.timeout, jobLeaseToken=body.job_lease_token
+            ),
         )
     if changes.retries is not None:
         await request.call(
-            "UpdateJobRetries", gateway.UpdateJobRetriesRequest(jobKey=request.key, retries=changes.retries)
+            "UpdateJobRetries",
+            gateway.UpdateJobRetriesRequest(
+                jobKey=request.key, retries=changes.retries, jobLeaseToken=body.job_lease_token
+            ),
         )

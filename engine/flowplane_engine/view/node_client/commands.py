@@ -10,6 +10,7 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
+from flowplane_engine.core.commands.job_leases import ANY_LEASE
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.protocol.erasures import PURGE_PATH
 from flowplane_engine.protocol.manual_actions import MANUAL_PATH
@@ -219,12 +220,13 @@ def report_job(key: int | str, outcome: JobOutcome, body: Json) -> Command:
 
 def complete_job(key: int, variables: Variables) -> Command:
     """Complete a job with these variables."""
-    return report_job(key, "completion", {"variables": variables})
+    return report_job(key, "completion", {"variables": variables, "jobLeaseToken": ANY_LEASE})
 
 
 def throw_job_error(key: int, code: str, message: str, variables: Variables) -> Command:
     """Throw a BPMN error from a job."""
-    return report_job(key, "error", {"errorCode": code, "errorMessage": message, "variables": variables})
+    error = {"errorCode": code, "errorMessage": message, "variables": variables, "jobLeaseToken": ANY_LEASE}
+    return report_job(key, "error", error)
 
 
 def fail_any_job(key: int, *, retries: int, message: str) -> Command:

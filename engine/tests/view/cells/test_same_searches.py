@@ -135,3 +135,12 @@ def test_only_the_answers_that_need_a_missing_cell_fail(orders, monkeypatch):
     assert compare(orders, "GET /variables/{key}", variable["variableKey"])
     assert compare(orders, "GET /history/activity-instance", query=f"processInstanceId={present}")
     assert compare(orders, "POST /history/activity-instance/count", processInstanceId=present)["count"]
+
+
+def test_the_counts_of_subscriptions_add_up(orders):
+    route = "POST /process-definitions/statistics/message-subscriptions"
+    waiting = {"messageSubscriptionState": "CREATED", "messageSubscriptionType": "PROCESS_EVENT"}
+    total = read(orders.one, "POST /message-subscriptions/search", filter=waiting)["page"]["totalItems"]
+    first = compare(orders, route, page={"limit": 1})
+    rest = compare(orders, route, page={"after": first["page"]["endCursor"]})
+    assert sum(it["activeSubscriptions"] for it in first["items"] + rest["items"]) == total > 0

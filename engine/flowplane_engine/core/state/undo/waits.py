@@ -73,7 +73,8 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     **dict.fromkeys(_OPENING, lambda _, event: (_remove, event.key)),
     **dict.fromkeys(_ENDING, _plan_ending),
     **dict.fromkeys(_CHANGING_JOBS, _plan_fields(*_JOB_FIELDS)),
-    e.JobActivated: _plan_fields("due", "is_active", "worker"),
+    e.JobActivated: _plan_fields("due", "is_active", "worker", "lease"),
+    e.JobLeased: _plan_fields("lease"),
     e.TimerRepeated: _plan_fields("due", "repetitions"),
     e.ConditionScheduled: _plan_fields("due", "element"),
 }

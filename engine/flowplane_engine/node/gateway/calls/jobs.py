@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from contextlib import aclosing, contextmanager, suppress
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.commands.job_leases import ANY_LEASE, check_lease_support
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.node.errors import CommandFailed, Unavailable
 from flowplane_engine.node.gateway.arguments import (
@@ -50,6 +52,8 @@ class JobCalls:
     async def poll(self, request: gateway.ActivateJobsRequest) -> gateway.ActivateJobsResponse:
         """Like `activate`, but return the one response."""
         wait_ms = read_wait_ms(request)
+        if request.withLease:
+            check_lease_support(self._partition.host.find_common_format())
         if request.maxJobsToActivate == 0:
             # Unusual, but clients may request this and expect an empty response.
             return gateway.ActivateJobsResponse()
@@ -68,8 +72,11 @@ class JobCalls:
         variables = read_variables(request.variables)
         result = read_result(request)
         engine = self._partition.engine
+        lease = request.jobLeaseToken
         try:
-            if change := await self._partition.submit(engine.complete_job, request.jobKey, variables, result):
+            if change := await self._partition.submit(
+                engine.complete_job, request.jobKey, variables, result, "", lease
+            ):
                 await wait_for_listeners(self._partition, engine, change)
         except CommandRejected as rejection:
             raise _name_command("COMPLETE", rejection) from None
@@ -85,6 +92,7 @@ class JobCalls:
                 limit_duration(request.retryBackOff),
                 request.errorMessage,
                 read_variables(request.variables),
+                lease=request.jobLeaseToken,
             )
         except CommandRejected as rejection:
             raise _name_command("FAIL", rejection) from None
@@ -104,18 +112,26 @@ class JobCalls:
             request.errorCode,
             request.errorMessage,
             read_variables(request.variables),
+            request.jobLeaseToken,
         )
         return gateway.ThrowErrorResponse()
 
     async def update_retries(self, request: gateway.UpdateJobRetriesRequest) -> gateway.UpdateJobRetriesResponse:
         """Set a job's remaining retries."""
-        await self._partition.submit(self._partition.engine.update_job_retries, request.jobKey, request.retries)
+        await self._partition.submit(
+            self._partition.engine.update_job_retries,
+            request.jobKey,
+            request.retries,
+            request.jobLeaseToken or ANY_LEASE,
+        )
         return gateway.UpdateJobRetriesResponse()
 
     async def update_timeout(self, request: gateway.UpdateJobTimeoutRequest) -> gateway.UpdateJobTimeoutResponse:
         """Set how long a worker has its job from now on."""
         timeout_ms = limit_duration(request.timeout)
-        await self._partition.submit(self._partition.engine.update_job_timeout, request.jobKey, timeout_ms)
+        await self._partition.submit(
+            self._partition.engine.update_job_timeout, request.jobKey, timeout_ms, request.jobLeaseToken or ANY_LEASE
+        )
         return gateway.UpdateJobTimeoutResponse()
 
     @contextmanager
@@ -163,6 +179,8 @@ def read_request(
         )
         if job.priority:
             activated.jobPriority = job.priority
+        if job.lease:
+            activated.jobLeaseToken = job.lease
         if job.kind:
             add_kind(activated, job)
         if instance.rare_fields or instance.top:
@@ -170,7 +188,10 @@ def read_request(
         return activated
 
     timeout_ms = limit_duration(request.timeout)
-    return JobRequest(request.type, limit, timeout_ms, worker, wait_ms, describe, gateway.ActivatedJob.ByteSize)
+    wanted = JobRequest(request.type, limit, timeout_ms, worker, wait_ms, describe, gateway.ActivatedJob.ByteSize)
+    if isinstance(request, gateway.ActivateJobsRequest) and request.withLease:
+        wanted.lease_seed = os.urandom(8).hex()
+    return wanted
 
 
 def _name_command(command: str, rejection: CommandRejected) -> CommandRejected:
