@@ -213,6 +213,7 @@ else:
     EMAIL_HOST_USER, EMAIL_HOST_PASSWORD = _mail.user, _mail.password
     EMAIL_USE_SSL, EMAIL_USE_TLS = _mail.encryption == "implicit", _mail.encryption == "starttls"
     EMAIL_TIMEOUT = 10
+    EMAIL_OAUTH = _mail.oauth
 DEFAULT_FROM_EMAIL = SERVER_EMAIL = env.text("EMAIL_FROM")
 
 # --- REST API --------------------------------------------------------------------------------------------------------

@@ -139,6 +139,7 @@ SENTENCES: dict[str, str] = {
     "installation.set_back": "Detected a stale database",
     "identity_provider.created": "Set up an identity provider",
     "identity_provider.deleted": "Deleted the identity provider",
+    "identity_provider.failed": "Could not complete a sign-in at the identity provider",
     "identity_provider.updated": "Changed the identity provider",
     "invitation.accepted": "Accepted an invitation",
     "invitation.created": "Invited a member",

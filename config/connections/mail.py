@@ -7,12 +7,22 @@ from pathlib import Path
 from typing import Literal
 from urllib.parse import urlsplit
 
-from config.connections.url import split_url
+from config.connections.url import Url, split_url
 
 Encryption = Literal["implicit", "starttls", "none"]
 
 _EXAMPLE = "smtp://user:password@host:587"
 _PORTS: dict[Encryption, int] = {"implicit": 465, "starttls": 587, "none": 25}
+_OAUTH_PARAMETERS = ("oauth_token_url", "oauth_client_id", "oauth_scope")
+
+
+@dataclass(frozen=True)
+class OAuthClient:
+    """Where a mail server's access tokens come from. The client's secret takes the place of the password."""
+
+    token_url: str
+    client_id: str
+    scope: str
 
 
 @dataclass(frozen=True)
@@ -25,6 +35,7 @@ class MailServer:
     user: str
     password: str = field(repr=False)
     ignored: tuple[str, ...]
+    oauth: OAuthClient | None = None
 
 
 def read_mail_url(text: str) -> MailServer | Path:
@@ -47,5 +58,17 @@ def read_mail_url(text: str) -> MailServer | Path:
         raise url.error("would send its password in clear text. Remove tls=false or the password.")
     if not (url.user + url.password).isascii():
         raise url.error("has a user or password outside ASCII, which Python's SMTP client cannot send.")
-    ignored = tuple(f"{name} in {url.variable}" for name in url.parameters if name != "tls")
-    return MailServer(host, port or _PORTS[encryption], encryption, url.user, url.password, ignored)
+    ignored = tuple(f"{name} in {url.variable}" for name in url.parameters if name not in ("tls", *_OAUTH_PARAMETERS))
+    return MailServer(host, port or _PORTS[encryption], encryption, url.user, url.password, ignored, _read_oauth(url))
+
+
+def _read_oauth(url: Url) -> OAuthClient | None:
+    if url.parameters.keys().isdisjoint(_OAUTH_PARAMETERS):
+        return None
+    client = OAuthClient(*(url.parameters.get(name, "") for name in _OAUTH_PARAMETERS))
+    if not (client.token_url.startswith("https://") and client.client_id and url.user and url.password):
+        raise url.error(
+            "needs for OAuth an https address in oauth_token_url, an oauth_client_id, the mailbox as its user, "
+            "and the client's secret as its password."
+        )
+    return client

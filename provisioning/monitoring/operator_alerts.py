@@ -63,6 +63,7 @@ from provisioning.policy.waves import FleetState
 from provisioning.selectors.backups import is_cancelled
 from tenants import mail
 from tenants.models import Closure, OutgoingMail
+from tenants.services import sign_in_outages
 
 # A verdict needs an operation's steps and its organization's history, so only the oldest without an error get one.
 MAX_VERDICTS = 200
@@ -433,6 +434,7 @@ OPERATOR_ALERTS = {
         ),
     ),
     "broker": OperatorAlert("Redis unusable", Installation, _if(lambda: bool(workqueue.find_broker_problem()))),
+    "sign_in": OperatorAlert("Company sign-in failing", Installation, _if(sign_in_outages.is_failing)),
     "closures": OperatorAlert("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
     "cases": OperatorAlert("Cases stuck", SanctionCase, lambda rows: rows.filter(waiting_since__lt=Now() - 2 * _DAY)),
     "notice": OperatorAlert("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),

@@ -27,7 +27,7 @@ from tenants.federation.oidc_client import CodeRefused, ProtocolError
 from tenants.models import User
 from tenants.outbound import OutboundFailed
 from tenants.recovery import may_recover
-from tenants.services import accounts
+from tenants.services import accounts, sign_in_outages
 from tenants.services.federation.account_addresses import follow_provider
 from tenants.services.invitations import create_next_holder
 
@@ -41,6 +41,7 @@ def start(request: HttpRequest, target: str | None) -> HttpResponse:
     try:
         client = make_client()
     except ProtocolError as error:
+        sign_in_outages.record_failure()
         return _failure_page(request, str(error), target)
     provider = get_adapter().get_provider(request, PROVIDER_ID)
     verifier = secrets.token_urlsafe(64)
@@ -72,9 +73,12 @@ def finish(request: HttpRequest) -> HttpResponse:
     try:
         claims = fetch_claims(request.GET["code"], state["pkce_code_verifier"])
     except (ProtocolError, OutboundFailed) as error:
+        if sign_in_outages.is_outage(error):
+            sign_in_outages.record_failure()
         return _failure_page(request, _describe(error), target)
     except NotPermitted as error:
         return refusal_page(request, "You cannot sign in", error.message)
+    sign_in_outages.record_success()
     login = provider.sociallogin_from_response(request, claims)
     login.state = state
     response: HttpResponse = complete_social_login(request, login)

@@ -17,10 +17,12 @@ from django.core.cache import cache
 from django.http import HttpRequest, HttpResponse
 
 from common import pools
+from common.errors import ControlPlaneError
 from tenants.auth import ORGANIZATION_KEY, actor_for, gate, sign_up
 from tenants.federation import oidc, saml
 from tenants.federation.claims import address_in
 from tenants.models import IdentityProvider, Membership, User
+from tenants.services import sign_in_outages
 from tenants.services.federation.admission import admit
 from tenants.services.invitations import MemberLimit
 
@@ -76,7 +78,13 @@ def take_attempt(request: HttpRequest, provider: IdentityProvider) -> Attempt | 
 def finish(request: HttpRequest, provider: IdentityProvider, attempt: Attempt, member_limit: MemberLimit) -> None:
     """Check the provider's answer, and replace the browser's session. Raises `ControlPlaneError`."""
     pools.charge_to(provider.organization_id)
-    claims = _PROTOCOLS[provider.protocol].read_answer(provider, attempt.state, (request.POST or request.GET).dict())
+    answer = (request.POST or request.GET).dict()
+    try:
+        claims = _PROTOCOLS[provider.protocol].read_answer(provider, attempt.state, answer)
+    except ControlPlaneError as error:
+        if sign_in_outages.is_outage(error) or sign_in_outages.is_outage(error.__cause__):
+            sign_in_outages.record_failure_of(provider)
+        raise
     member = admit(
         provider=provider,
         claims=claims,

@@ -33,6 +33,7 @@ from provisioning.models import (
 from provisioning.monitoring import kept, survey
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
+from tenants.services import sign_in_outages
 from tests.billing.invoice_rows import make_draft
 from tests.factories import make_closure
 from tests.operator_site.pages import make_orphan, page
@@ -157,7 +158,8 @@ def break_rows(person):
     rows["cluster_key"] = ClusterKeys.objects.create(cluster=other, fingerprints=["removed"]).cluster
     rows["unverified"] = update(region, unverified_releases=["1.99.0"])
     rows["mail"] = OutgoingMail.objects.create(kind=MailKind.ALREADY_REGISTERED, created_at=EARLIER, due_at=Now())
-    rows["broker"] = rows["authority"]
+    sign_in_outages.record_failure()
+    rows["broker"] = rows["sign_in"] = rows["authority"]
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
     rows["notice"] = Announcement.objects.create(text="Unreachable", is_draft=True, is_automatic=True)
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")

@@ -21,6 +21,7 @@ from tenants.auth import oidc_provider
 from tenants.federation import oidc_client
 from tenants.models import OutgoingMail, User
 from tenants.recovery import may_recover
+from tenants.services import sign_in_outages
 from tests.e2e.page_checks import PageChecker
 from tests.factories import make_membership, make_person
 from tests.sign_in.identity_provider import CLIENT_SECRET
@@ -430,3 +431,22 @@ def test_a_client_that_is_registered_for_basic_authentication_signs_in(use_provi
     use_provider(OIDC_CLIENT_ID="only-basic")
     address = new_address()
     assert signed_in_as(round_trip({"sub": uuid4().hex, "email": address, "email_verified": True}).client) == address
+
+
+@pytest.mark.parametrize("fault", ["down", "secret", "code"])
+def test_only_the_providers_fault_raises_an_alert(use_provider, round_trip, visit_provider, fault, monkeypatch):
+    # Parallel tests share the database.
+    monkeypatch.setattr(sign_in_outages, "_KEY", uuid4().hex)
+    if fault == "down":
+        use_provider(OIDC_ISSUER=f"https://127.0.0.1:{free_port()}")
+        Client().get(START)
+    elif fault == "secret":
+        use_provider(OIDC_CLIENT_SECRET="expired")
+        round_trip(claims_of(new_address()))
+    else:
+        answer = visit_provider(client := Client(), {"claims": json.dumps(claims_of(new_address()))})
+        client.get(CALLBACK, answer | {"code": "invented"})
+    assert committed(sign_in_outages.is_failing) is (fault != "code")
+    use_provider()
+    round_trip(claims_of(new_address()))
+    assert not committed(sign_in_outages.is_failing)

@@ -6,13 +6,19 @@ import asyncio
 import socket
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import timedelta
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
+from urllib.parse import parse_qsl
 
 import pytest
-from aiosmtpd.smtp import SMTP
+from aiosmtpd.smtp import SMTP, AuthResult
+from django.core.exceptions import ImproperlyConfigured
 from django.db.models.functions import Now
 
+from config.connections.mail import read_mail_url
+from config.connections.mail_tokens import forget_token
 from tenants import mail, services
 from tenants.models import OutgoingMail
 from tests.conftest import WebClient
@@ -31,6 +37,11 @@ class Replies(dict[str, str]):
     async def handle_RCPT(self, _server: Any, _session: Any, envelope: Any, address: str, _options: Any) -> str:
         envelope.rcpt_tos.append(address)
         return self.pop("RCPT", "250 OK")
+
+    async def auth_XOAUTH2(self, server, _arguments):
+        login = await server.challenge_auth("")
+        is_valid = login == b"user=mail@example.com\x01auth=Bearer granted\x01\x01" and not self.pop("AUTH", "")
+        return AuthResult(success=is_valid, handled=False)
 
     async def handle_DATA(self, *_: Any) -> str:
         return self.pop("DATA", "250 OK")
@@ -149,3 +160,56 @@ def test_a_silent_server_fails_readiness(settings, client):
         settings.EMAIL_PORT, settings.EMAIL_TIMEOUT = silent.getsockname()[1], 0.1
         assert fail_once().due_at is not None
     assert client.get("/readyz").status_code == 503
+
+
+OAUTH_URL = (
+    "smtp://mail%40example.com:secret@host?oauth_token_url=https://host/token&oauth_client_id=id&oauth_scope=all"
+)
+
+
+@pytest.fixture
+def token_requests(replies, settings):
+    """Configure OAuth, and return the forms that its token endpoint gets."""
+    forms = []
+
+    class Endpoint(BaseHTTPRequestHandler):
+        def do_POST(self):
+            forms.append(dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())))
+            is_known = forms[-1]["client_secret"] == "secret"
+            self.send_response(200 if is_known else 401)
+            self.end_headers()
+            self.wfile.write(b'{"access_token":"granted","expires_in":3599}' if is_known else b'{"error":"no"}')
+
+    parsed = read_mail_url(OAUTH_URL)
+    settings.EMAIL_HOST_USER, settings.EMAIL_HOST_PASSWORD = parsed.user, parsed.password
+    with HTTPServer(("127.0.0.1", 0), Endpoint) as server:
+        settings.EMAIL_OAUTH = replace(parsed.oauth, token_url=f"http://127.0.0.1:{server.server_port}")
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield forms
+        server.shutdown()
+        forget_token(settings.EMAIL_OAUTH)
+
+
+def test_one_oauth_token_sends_several_mails(token_requests):
+    assert all(mail.deliver(queue(address=f"{name}@example.com").pk) for name in "ab")
+    assert token_requests == [
+        {"grant_type": "client_credentials", "client_id": "id", "client_secret": "secret", "scope": "all"}
+    ]
+
+
+def test_a_refused_token_is_replaced(replies, token_requests):
+    replies["AUTH"] = "refused"
+    assert fail_once().due_at
+    assert mail.deliver(queue(address="b@example.com").pk)
+    assert len(token_requests) == 2
+
+
+def test_an_expired_client_secret_keeps_the_mail_and_fails_readiness(token_requests, settings, client):
+    settings.EMAIL_HOST_PASSWORD = "expired"
+    assert fail_once().due_at
+    assert client.get("/readyz").status_code == 503
+
+
+def test_a_token_endpoint_needs_tls():
+    with pytest.raises(ImproperlyConfigured, match="https address"):
+        read_mail_url(OAUTH_URL.replace("https", "http"))

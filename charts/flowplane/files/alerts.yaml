@@ -419,6 +419,14 @@ groups:
           concern: broker
           summary: Redis is unavailable, refuses to write, or runs in cluster mode.
           runbook: docs/runbook.md#redis-is-unavailable
+      - alert: FlowplaneCompanySignInFailing
+        expr: max without (instance, pod) (flowplane_concerns{concern="sign_in"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: sign_in
+          summary: The installation's sign-in provider does not answer, or refuses Flowplane.
+          runbook: docs/runbook.md#company-sign-in-fails
       - alert: FlowplaneClosuresStuck
         expr: max without (instance, pod) (flowplane_concerns{concern="closures"}) > 0
         labels: {severity: warning}

@@ -31,7 +31,11 @@ class _SocketClient:
             with closing(_UnixConnection(self.path, timeouts.read)) as connection:
                 connection.request(method, f"/{path}")
                 response = connection.getresponse()
-                return NodeResponse(response.status, response.read(MAX_RESPONSE_BYTES))
+                content = response.read(MAX_RESPONSE_BYTES)
+                # With a size, `read` accepts a body that ends before its announced length.
+                if response.length and len(content) < MAX_RESPONSE_BYTES:
+                    return None
+                return NodeResponse(response.status, content)
         except (OSError, HTTPException):
             return None
 

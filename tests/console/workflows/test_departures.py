@@ -2,7 +2,7 @@
 
 import pytest
 
-from provisioning.models import Cluster
+from provisioning.models import Cluster, Release
 from tenants.models import Credential, Departure, IdempotencyRecord, Webhook
 from tenants.services import change_role
 from tests.automation import make_webhook
@@ -146,6 +146,19 @@ def test_candidate_users_follow_a_rename(alice, api, directory, old, tasks, task
     assert tasks_of(old, "groups") == set()
     assert tasks_of(new, "groups") == {key}
     assert api(alice).get(f"{tasks}/{key}").json()["candidate_users"] == ["bo", new]
+
+
+def test_an_earlier_release_keeps_a_candidates_tasks_from_the_next_holder(directory, old, tasks_of, view_engine):
+    key = view_engine.add_task(users=[old])
+    current = Cluster.objects.get().release_id
+    Cluster.objects.update(release=Release.objects.get_or_create(pk="1.8.0")[0])
+    directory.rename(directory.add(old), f"new-{old}")
+    directory.add(old)
+    assert tasks_of(old, "groups") == set()
+    assert tasks_of(f"new-{old}", "groups") == {key}
+    Cluster.objects.update(release=current)
+    assert tasks_of(old, "groups") == set()
+    assert tasks_of(f"new-{old}", "groups") == {key}
 
 
 def test_only_a_manager_replaces_candidates(alice, api, directory, old, tasks, view_engine):
