@@ -6,13 +6,15 @@ Every such way in asks here: a password reset, the first sign-in through a provi
 
 from __future__ import annotations
 
+from uuid import UUID
+
 from allauth.account.models import EmailAddress
 from django.db import transaction
 from django.db.models import Q
 from django.db.models.functions import Now
 
 from tenants.models import AddressLoss, FormerAddress, Invitation, User
-from tenants.scoping import acting_as
+from tenants.scoping import acting_as, acting_in
 
 LEAVING = (AddressLoss.LEFT, AddressLoss.DELETED)
 # The former addresses whose mailbox may be somebody else's.
@@ -25,9 +27,22 @@ def confirmed_addresses(user: User) -> list[str]:
     return [address.lower() for address in rows.values_list("email", flat=True)]
 
 
+def stand_in_address(address: str, account_id: UUID) -> str:
+    """Return the subaddress that this account would have as a stand-in."""
+    name, _, domain = address.rpartition("@")
+    suffix = f"+{account_id.hex[:8]}@{domain}"
+    return name[: 254 - len(suffix)] + suffix
+
+
+def mailbox_of(address: str, account_id: UUID) -> str:
+    """Return the address whose holder reads this one's mails. They differ only for a stand-in."""
+    return address.lower().replace(f"+{account_id.hex[:8]}@", "@")
+
+
 @transaction.atomic
 def is_lost(user: User, address: str) -> bool:
     """Return whether the domain's owner or the mailbox's reader has indicated that the address has a new holder."""
+    address = mailbox_of(address, user.pk)
     if address in user.lost_addresses:
         return True
     with acting_as(user.pk):
@@ -43,8 +58,22 @@ def may_recover(user: User, address: str) -> bool:
     address = address.lower()
     if address not in (confirmed_addresses(user) or [user.email.lower()]) or is_lost(user, address):
         return False
-    # An organization that has not verified the domain is believed only while its invitation is pending.
+    return not is_invited_anew(user, address, unless_lapsed=True)
+
+
+@transaction.atomic
+def is_invited_anew(user: User, address: str, *, unless_lapsed: bool = False) -> bool:
+    """Return whether an organization that the account has left is inviting a new person with this address."""
+    address = mailbox_of(address, user.pk)
     left = FormerAddress.objects.filter(account_id=user.pk, address=address, reason__in=LEAVING)
+    if unless_lapsed:
+        left = left.exclude(doubted_until__lte=Now())
     pending = Invitation.objects.filter(email=address, accepted_at=None, revoked_at=None, expires_at__gt=Now())
     with acting_as(user.pk):
-        return not pending.filter(is_same_person=False, organization__in=left.values("organization")).exists()
+        organization_ids = set(left.values_list("organization", flat=True))
+    is_invited = False
+    # Row-level security would not show a stand-in the invitations to its plain address.
+    for organization_id in organization_ids:
+        with acting_in(organization_id):
+            is_invited |= pending.filter(is_same_person=False, organization=organization_id).exists()
+    return is_invited

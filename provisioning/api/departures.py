@@ -22,7 +22,7 @@ from tenants.services.departures import departures_of, get_departure
 _TAGS = ["members"]
 _UNSETTLED = (
     "This cluster is not settled. Check that it runs, that you may manage its tasks and settings, and that the "
-    "successor may work on tasks. Then try again."
+    "successor may work on tasks. Candidate users need release 1.9.0. Then try again."
 )
 
 

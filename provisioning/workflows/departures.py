@@ -93,8 +93,6 @@ def settle_departure(
     stored = Departure.objects.filter(pk=departure.pk)
     if left:
         stored.update(item_ids=[it.id for it in left if not it.is_in_cluster])
-        if not any(it.kind == "cluster_settings" for it in left):
-            stored.update(setting_ids=[])
     else:
         stored.delete()
     return left
@@ -149,7 +147,7 @@ def _visit_settings(
     """Yield the settings that remain in one cluster, or `unread` if the cluster fails."""
     try:
         cluster = selectors.cluster(actor, unread.id)
-        for kind, setting_id in find_settings(actor, cluster, departure.setting_ids):
+        for kind, setting_id in find_settings(actor, cluster, departure):
             if is_settling:
                 settle_setting(actor, cluster, kind, setting_id, heir)
             else:
@@ -163,20 +161,19 @@ def _visit_settings(
 def _visit(actor: Actor, mover: TaskMover, departure: Departure, successor: str | None) -> tuple[int | None, str]:
     known = former_addresses(actor.organization)
     own = known.filter(membership_id=departure.pk)
+    unfinished = _UNFINISHED if mover.moves_candidates else f"{_UNFINISHED} {_NEEDS_UPGRADE}"
     if mover.clear(list(known.filter(address__in=own.values("address")))):
-        return None, _UNFINISHED if mover.moves_candidates else f"{_UNFINISHED} {_NEEDS_UPGRADE}"
+        return None, unfinished
     assignees = [placeholder_of(row) if row.reused_at else row.address for row in own]
-    lists = ("mine", "groups") if mover.moves_candidates else ("mine",)
+    lists = ("mine", "groups")
     keys = {task["key"] for name in lists for task in islice(mover.list_tasks(assignees, name), MAX_COUNTED)}
     count = min(len(keys), MAX_COUNTED)
     if successor is None or not count:
         return count, ""
     if successor:
         check_assignee(actor, mover.cluster.pk, successor, mover.clear)
-    is_complete = mover.move(assignees, successor)
-    if is_complete and mover.moves_candidates:
-        is_complete = mover.replace_candidates(assignees, successor)
-    return None, "" if is_complete else _UNFINISHED
+    is_complete = mover.move(assignees, successor) and mover.replace_candidates(assignees, successor)
+    return None, "" if is_complete else unfinished
 
 
 def _kind_of(item: Item) -> str:

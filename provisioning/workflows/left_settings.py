@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 
 from common.errors import NotFound
@@ -13,14 +13,21 @@ from provisioning.workflows.contract import ROUTES
 from provisioning.workflows.reads import query
 from tenants import audit
 from tenants.actor import Actor
-from tenants.models import Membership
+from tenants.models import AuditEvent, Departure, Membership
 from tenants.roles import Permission
+from tenants.services.departures import HANDED_OVER
 
 _ID_PREFIXES = {"export": "ex_", "webhook": "wh_", "source": "so_", "sender_key": "sk_"}
 
 
-def find_settings(actor: Actor, cluster: ClusterDetail, ids: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Yield the kind and id of each of these that the cluster has. A clone may have those of its original."""
+def find_settings(actor: Actor, cluster: ClusterDetail, departure: Departure) -> Iterator[tuple[str, str]]:
+    """Yield the kind and id of each unsettled setting that the cluster has. A clone may have its original's."""
+    handed_over = AuditEvent.objects.for_organization(actor.organization).filter(
+        action=HANDED_OVER, target_id=str(cluster.row.pk), at__gte=departure.created_at
+    )
+    ids = set(departure.setting_ids) - {
+        it.changes[kind][1] for it in handed_over for kind in _ID_PREFIXES if kind in it.changes
+    }
     for kind, prefix in _ID_PREFIXES.items():
         route = ROUTES[f"list_{kind}s"]
         if any(it.startswith(prefix) for it in ids) and is_at_least(cluster.situation.release, route.since):

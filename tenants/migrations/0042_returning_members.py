@@ -8,6 +8,7 @@ class Migration(migrations.Migration):
     dependencies = [("tenants", "0041_service_rules")]
 
     operations = [
+        migrations.AddField(model_name="formeraddress", name="doubted_until", field=models.DateTimeField(null=True)),
         migrations.AddField(
             model_name="invitation",
             name="is_same_person",

@@ -50,6 +50,8 @@ class FormerAddress(OwnedByOrganization):
     external_id = models.TextField(default="", db_default="")
     subject_digest = models.CharField(max_length=64, default="", db_default="")
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # Until when pending invitations block the address. Without an end, any organization could lock a leaver out.
+    doubted_until = models.DateTimeField(null=True)
     # When another member got the address, and each "CLUSTER/TIMELINE" that has been cleared for that member since.
     reused_at = models.DateTimeField(null=True)
     cleared_in = ArrayField(models.CharField(max_length=48), default=list, db_default=[])

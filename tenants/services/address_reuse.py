@@ -9,9 +9,10 @@ from allauth.account.models import EmailAddress
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, Membership, ScimUser, User
-from tenants.recovery import LEAVING, confirmed_addresses, is_lost
+from tenants.recovery import LEAVING, confirmed_addresses, is_lost, stand_in_address
 from tenants.scoping import acting_as
 from tenants.services import accounts
+from tenants.services.departures import recall_departure
 from tenants.services.former_addresses import (
     former_addresses,
 )
@@ -25,6 +26,7 @@ def free_address(actor: Actor, organization_id: UUID, address: str, *, returning
     user = accounts.find_owner(address=address)
     if user is None:
         return True
+    recall_departure(organization_id, address)
     rows = former_addresses(organization_id).filter(address=address, account_id=user.pk)
     is_renamed = rows.filter(reason=AddressLoss.RENAMED).exists()
     if Membership.objects.for_organization(organization_id).filter(user=user).exists():
@@ -51,13 +53,6 @@ def create_stand_in(address: str) -> User:
     user = User.objects.create_user(stand_in_address(address, key), id=key)
     accounts.make_primary(user=user, address=user.email)
     return user
-
-
-def stand_in_address(address: str, account_id: UUID) -> str:
-    """Return the subaddress that this account would have as a stand-in."""
-    name, _, domain = address.rpartition("@")
-    suffix = f"+{account_id.hex[:8]}@{domain}"
-    return name[: 254 - len(suffix)] + suffix
 
 
 def is_shared_account(user: User, organization_id: UUID) -> bool:

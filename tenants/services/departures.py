@@ -72,21 +72,8 @@ def record_departure(member: Membership) -> None:
         record_loss(member, address, AddressLoss.LEFT)
     earlier = former_addresses(organization_id).filter(membership_id=member.pk).values_list("account_id", flat=True)
     accounts = [str(it) for it in {member.user_id, *earlier}]
-    events = AuditEvent.objects.for_organization(organization_id).filter(
-        Q(action__in=REVEALING + REVEALING_SETTINGS, actor_id__in=accounts)
-        | Q(action=HANDED_OVER, changes__account__1__in=accounts)
-    )
-    items = list_items(organization_id, set(events.values_list("target_id", flat=True)))
-    changes = events.filter(changes__has_any_keys=SETTING_KINDS).values_list("changes", flat=True)
-    setting_ids = sorted({it[kind][1] for it in changes for kind in SETTING_KINDS if kind in it})
-    Departure.objects.create(
-        pk=member.pk,
-        organization_id=organization_id,
-        email=member.user.email,
-        item_ids=[it.pk for it in items],
-        setting_ids=setting_ids,
-    )
-    if items or setting_ids:
+    departure = _create_departure(organization_id, member.pk, member.user.email, accounts)
+    if departure.item_ids or departure.setting_ids:
         admins = Membership.objects.for_organization(organization_id).filter(
             IS_UNLIMITED, role__in=(Role.OWNER, Role.ADMIN), user__is_active=True
         )
@@ -97,17 +84,35 @@ def record_departure(member: Membership) -> None:
 def recall_departure(organization_id: UUID, address: str) -> None:
     """Record the departure of a member whom an earlier release has removed, which left only an audit event."""
     user = find_owner(address=address)
-    if user is None or former_addresses(organization_id).filter(address=address).exists():
+    if user is None or former_addresses(organization_id).filter(address=address, account_id=user.pk).exists():
         return
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
     removal = removals.filter(changes__email__0=address, at__gte=user.date_joined).order_by("at").last()
     if removal is None or Membership.objects.for_organization(organization_id).filter(user=user).exists():
         return
-    Departure.objects.get_or_create(pk=removal.target_id, organization_id=organization_id, defaults={"email": address})
+    if not Departure.objects.filter(pk=removal.target_id).exists():
+        _create_departure(organization_id, UUID(removal.target_id), address, [str(user.pk)])
     FormerAddress.objects.create(
         organization_id=organization_id,
         membership_id=removal.target_id,
         account_id=user.pk,
         address=address,
         reason=AddressLoss.LEFT,
+    )
+
+
+def _create_departure(organization_id: UUID, membership_id: UUID, email: str, accounts: list[str]) -> Departure:
+    events = AuditEvent.objects.for_organization(organization_id).filter(
+        Q(action__in=REVEALING + REVEALING_SETTINGS, actor_id__in=accounts)
+        | Q(action=HANDED_OVER, changes__account__1__in=accounts)
+    )
+    items = list_items(organization_id, set(events.values_list("target_id", flat=True)))
+    changes = events.filter(changes__has_any_keys=SETTING_KINDS).values_list("changes", flat=True)
+    setting_ids = sorted({it[kind][1] for it in changes for kind in SETTING_KINDS if kind in it})
+    return Departure.objects.create(
+        pk=membership_id,
+        organization_id=organization_id,
+        email=email,
+        item_ids=[it.pk for it in items],
+        setting_ids=setting_ids,
     )

@@ -8,7 +8,7 @@ from django.db.models import QuerySet
 from django.db.models.functions import Now
 
 from tenants.models import AddressLoss, Departure, FormerAddress, Membership
-from tenants.recovery import LEAVING, confirmed_addresses
+from tenants.recovery import LEAVING, confirmed_addresses, is_invited_anew, is_lost, mailbox_of
 
 
 def former_addresses(organization_id: UUID) -> QuerySet[FormerAddress]:
@@ -25,7 +25,10 @@ def record_loss(member: Membership, address: str, reason: AddressLoss) -> bool:
     """Record that an address no longer names the member. Return whether that is news."""
     latest = former_addresses(member.organization_id).filter(address=address).last()
     if latest and latest.membership_id == member.pk:
-        return False
+        if latest.reason != AddressLoss.MOVED or reason == AddressLoss.MOVED:
+            return False
+        if latest.reused_at is None:
+            latest.delete()
     FormerAddress.objects.create(
         organization_id=member.organization_id,
         membership_id=member.pk,
@@ -51,12 +54,25 @@ def find_leaver(organization_id: UUID, address: str) -> FormerAddress | None:
     return former_addresses(organization_id).filter(address=address, reason__in=LEAVING).last()
 
 
-def record_arrival(member: Membership, *, former_account_id: UUID | None = None) -> None:
-    """Give a returning person back what they have left, and note the addresses that a member has from others."""
+def record_arrival(
+    member: Membership, address: str, *, former_account_id: UUID | None = None, is_expected: bool = True
+) -> None:
+    """Note that a member has come with this address, and which of their addresses were other members'.
+
+    A returning person gets back what they have left, if more than their account shows that they are the same.
+    """
     rows = former_addresses(member.organization_id)
     addresses = addresses_of(member)
     own = rows.filter(reason__in=LEAVING, account_id__in={member.user_id, former_account_id})
-    if earlier := set(own.values_list("membership_id", flat=True)):
+    earlier = set(own.values_list("membership_id", flat=True))
+    for row in own.all():
+        # A return under one address must not unblock another.
+        is_blocked = row.reused_at or is_lost(member.user, row.address) or is_invited_anew(member.user, row.address)
+        if is_blocked and mailbox_of(row.address, row.account_id) != address:
+            own.filter(pk=row.pk).update(reason=AddressLoss.RENAMED, membership_id=member.pk)
+    if earlier and not is_expected:
+        own.update(reason=AddressLoss.MOVED)
+    elif earlier:
         own.filter(address__in=addresses, reused_at=None).delete()
         own.update(reason=AddressLoss.MOVED)
         rows.filter(membership_id__in=earlier).update(membership_id=member.pk)

@@ -20,7 +20,7 @@ from tenants.db_time import database_now
 from tenants.errors import BeingClosed, InvalidMember, InvitationUnusable
 from tenants.limits import Limits
 from tenants.models import AddressLoss, Domain, Invitation, MailKind, Membership, Organization, User
-from tenants.recovery import LEAVING, may_recover
+from tenants.recovery import LEAVING, is_invited_anew, is_lost
 from tenants.roles import Permission
 from tenants.scoping import OrganizationQuerySet, acting_in
 from tenants.selectors import UNSET, Unset
@@ -40,6 +40,8 @@ from tenants.services.mails import queue_mail
 from tenants.services.organizations import grantable_role, lock_organization
 
 INVITATION_LIFETIME = timedelta(days=7)
+# How long invitations block an address in a domain that their sender has not verified. It allows for one resending.
+DOUBT_LIFETIME = 2 * INVITATION_LIFETIME
 
 # Organization id -> its plan's member limit. Callers inject this because `tenants` must not import `billing`.
 MemberLimit = Callable[[UUID], int]
@@ -99,15 +101,23 @@ def invite_member(
 def _record_holder(organization_id: UUID, address: str, *, is_same_person: bool) -> None:
     """Let the statement about a leaver's address outlast the invitation, if the organization owns the domain."""
     recall_departure(organization_id, address)
-    leaver = find_leaver(organization_id, address)
+    rows = former_addresses(organization_id).filter(address=address, reused_at=None)
     domains = Domain.objects.for_organization(organization_id).exclude(verified_at=None)
-    if leaver and domains.filter(name=address.rpartition("@")[2]).exists():
+    is_own_domain = domains.filter(name=address.rpartition("@")[2]).exists()
+    if not is_same_person:
+        rows.filter(reason__in=LEAVING, doubted_until=None).update(doubted_until=Now() + DOUBT_LIFETIME)
+    elif is_own_domain:
+        # The member was removed after a rename, which this takes back.
+        members = Membership.objects.for_organization(organization_id).values("pk")
+        rows.filter(reason=AddressLoss.RENAMED).exclude(membership_id__in=members).update(reason=AddressLoss.LEFT)
+    if is_own_domain and (leaver := find_leaver(organization_id, address)):
         record = allow_resets if is_same_person else block_resets
         record(account_id=leaver.account_id, address=address)
 
 
 def find_returning_account(organization_id: UUID, address: str, *, subject: str = "") -> UUID | None:
     """Return the account of the address's last holder, if an invitation or the subject says that they are back."""
+    recall_departure(organization_id, address)
     leaver = find_leaver(organization_id, address)
     if leaver is None:
         return None
@@ -117,9 +127,9 @@ def find_returning_account(organization_id: UUID, address: str, *, subject: str 
 
 
 def has_earlier_holder(address: str) -> bool:
-    """Return whether the address belongs to an account that its mailbox does not open."""
+    """Return whether the address belongs to an account whose user may no longer read its mailbox."""
     holder = accounts.find_owner(address=address)
-    return holder is not None and not may_recover(holder, address)
+    return holder is not None and (is_lost(holder, address) or is_invited_anew(holder, address))
 
 
 @transaction.atomic
@@ -213,8 +223,7 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit, su
         if organization.suspension_reason:
             raise InvitationUnusable("This organization is suspended. Try again when an operator has lifted that.")
         require_seat(organization, member_limit, pending=0)
-        _record_return(invitation, UUID(actor.principal_id), subject)
-        _join(invitation, actor, awaited_address)
+        _join(invitation, actor, awaited_address, subject)
     return organization
 
 
@@ -246,18 +255,17 @@ def _require_addressee(invitation: Invitation, actor: Actor) -> None:
         raise InvitationUnusable("This invitation was sent to another address. Sign in with that address to accept it.")
 
 
-def _record_return(invitation: Invitation, account_id: UUID, subject: str) -> None:
-    """Record that a leaver's own account accepts, which shows that the account's user reads the mailbox."""
-    left = former_addresses(invitation.organization_id).filter(account_id=account_id, reason__in=LEAVING)
+def _record_arrival(invitation: Invitation, member: Membership, subject: str) -> None:
+    left = former_addresses(invitation.organization_id).filter(account_id=member.user_id, reason__in=LEAVING)
+    # A leaver's own account accepts, which shows that its user reads the mailbox.
     if left.filter(address=invitation.email).exists():
-        allow_resets(account_id=account_id, address=invitation.email)
+        allow_resets(account_id=member.user_id, address=invitation.email)
+    # But a new holder may have reset the password before the invitation, so the tasks need more than that.
     is_proven = bool(subject) and left.filter(subject_digest=subject).exists()
-    if not invitation.is_same_person and not is_proven:
-        # A new holder may have reset the password before the invitation, so the tasks stay with the departure.
-        left.update(reason=AddressLoss.MOVED)
+    record_arrival(member, invitation.email, is_expected=invitation.is_same_person or is_proven)
 
 
-def _join(invitation: Invitation, actor: Actor, awaited_address: str) -> None:
+def _join(invitation: Invitation, actor: Actor, awaited_address: str, subject: str) -> None:
     members = Membership.objects.for_organization(invitation.organization_id)
     if members.filter(user_id=actor.principal_id).exists():
         raise InvalidMember("You are already a member of this organization.")
@@ -268,7 +276,7 @@ def _join(invitation: Invitation, actor: Actor, awaited_address: str) -> None:
         limits=invitation.limits,
         awaited_address=awaited_address,
     )
-    record_arrival(membership)
+    _record_arrival(invitation, membership, subject)
     invitation.accepted_at = database_now()
     invitation.save(update_fields=["accepted_at"])
     audit.record(

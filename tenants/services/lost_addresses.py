@@ -7,12 +7,16 @@ from uuid import UUID
 from django.db.models import F, Func, Value
 
 from tenants.models import FormerAddress, User
-from tenants.recovery import IS_LOST
+from tenants.recovery import IS_LOST, mailbox_of, stand_in_address
 
 
 def block_resets(*, account_id: UUID, address: str) -> None:
     """Keep an address from resetting the password, if the account still has it."""
-    users = User.objects.filter(pk=account_id, emailaddress__email=address).exclude(lost_addresses__contains=[address])
+    address = mailbox_of(address, account_id)
+    names = address, stand_in_address(address, account_id)
+    users = User.objects.filter(pk=account_id, emailaddress__email__in=names).exclude(
+        lost_addresses__contains=[address]
+    )
     users.update(lost_addresses=Func(F("lost_addresses"), Value(address), function="array_append"))
 
 

@@ -12,6 +12,7 @@ from provisioning.services.closing.erasure import erase_account, erase_organizat
 from tenants import audit, services
 from tenants.actor import SYSTEM
 from tenants.models import AuditEvent, Closure, Departure, MailKind, OutgoingMail, ScimUser, User
+from tenants.services.operator.support import unblock_address
 from tests.conftest import WebClient, set_role
 from tests.factories import make_invitation, make_membership, make_person, make_user
 from tests.sign_in.saml_provider import enter, make_provider
@@ -317,3 +318,11 @@ def test_a_leaver_needs_the_mailed_link_of_an_invitation(alice, acorn, ada, brow
     _, token = make_invitation(acorn, email=ADA)
     assert token not in session.get("/", follow=True).text
     assert f"{token}/accept" in session.get(f"/invitations/{token}").text
+
+
+def test_an_unblocked_owners_next_rename_blocks_the_address_again(alice, ada, rename):
+    services.transfer_ownership(actor=alice.actor, membership_id=ada.membership.pk, count_free=lambda *_: 0)
+    rename(NEW)
+    unblock_address(actor=SYSTEM, user=ada.user)
+    rename("final@corp.example")
+    assert accounts_reset_by(ADA) == []

@@ -1,12 +1,16 @@
 """An invitation to a former member's address is for a new person, unless its sender says otherwise."""
 
 import pytest
+from allauth.account.models import EmailAddress
+from django.db.models.functions import Now
 
 from tenants import services, tokens
+from tenants.actor import SYSTEM
 from tenants.models import Departure, FormerAddress, Invitation, Membership, User
 from tenants.services.lost_addresses import block_resets
+from tenants.services.operator.support import unblock_address
 from tests.conftest import WebClient, set_role
-from tests.factories import make_invitation, make_membership, make_person
+from tests.factories import make_credential, make_invitation, make_membership, make_person
 from tests.sign_in.saml_provider import enter, make_provider
 from tests.sign_in.visitor import PASSWORD, signed_in_as
 from tests.tenants.directory import ADA, Directory, member
@@ -18,6 +22,7 @@ pytestmark = pytest.mark.django_db
 @pytest.fixture
 def leaver(alice, acorn):
     person = make_person(acorn, email=ADA, role="admin")
+    make_credential(person)
     services.remove_member(actor=alice.actor, membership_id=person.membership.pk)
     return person
 
@@ -138,3 +143,68 @@ def test_the_second_holder_returns_to_their_own_account(alice, elsewhere, invite
     invite(is_same_person=True)
     assert signed_in_as(enter(provider, ADA, subject="second").client) == second.user.email
     assert accounts_reset_by(ADA) == []
+
+
+@pytest.mark.parametrize("is_renamed", [True, False])
+def test_a_directory_does_not_bring_back_a_leaver_of_an_earlier_release(alice, leaver, is_renamed):
+    FormerAddress.objects.all().delete()
+    Departure.objects.all().delete()
+    directory = Directory(alice)
+    directory.rename(directory.add("bo@corp.example" if is_renamed else ADA), ADA)
+    assert member().user != leaver.user
+    assert len(Departure.objects.get().item_ids) == 1
+
+
+@pytest.mark.parametrize("is_same", [True, False])
+def test_a_return_under_another_address_unblocks_nothing(alice, browser, leaver, elsewhere, invite, is_same):
+    Directory(alice).add(ADA)
+    EmailAddress.objects.create(user=leaver.user, email="smith@corp.example", verified=True)
+    browser(leaver).post(f"{invite(email='smith@corp.example', is_same_person=is_same)}/accept")
+    assert accounts_reset_by(ADA) == []
+    assert FormerAddress.objects.get(reason="renamed").membership_id == member().pk
+
+
+def test_a_stand_in_is_blocked_with_its_mailbox(alice, elsewhere, is_verified, invite):
+    second = join_as_new(invite())
+    services.remove_member(actor=alice.actor, membership_id=second.pk)
+    invite()
+    assert accounts_reset_by(second.user.email) == []
+
+
+@pytest.mark.parametrize("is_renamed", [True, False])
+def test_a_stand_ins_refused_rename_blocks_its_subaddress(alice, elsewhere, is_renamed):
+    directory = Directory(alice)
+    entry = directory.add(ADA)
+    if is_renamed:
+        directory.rename(entry, "ada@unverified.example", status=400)
+    assert bool(accounts_reset_by(Membership.objects.get(awaited_address=ADA).user.email)) is not is_renamed
+
+
+def test_new_invitations_do_not_prolong_a_strangers_block(alice, leaver, invite):
+    invite()
+    FormerAddress.objects.exclude(doubted_until=None).update(doubted_until=Now())
+    services.revoke_invitation(actor=alice.actor, invitation_id=Invitation.objects.get().pk)
+    link = invite()
+    assert accounts_reset_by(ADA) == [leaver.user]
+    assert join_as_new(link).user != leaver.user
+
+
+@pytest.mark.parametrize("was_reused", [True, False])
+def test_an_unblocked_leaver_is_still_told_from_the_next_holder(alice, leaver, elsewhere, invite, was_reused):
+    link = invite()
+    if was_reused:
+        services.remove_member(actor=alice.actor, membership_id=join_as_new(link).pk)
+    unblock_address(actor=SYSTEM, user=leaver.user)
+    assert accounts_reset_by(ADA) == [leaver.user]
+    Directory(alice).add(ADA)
+    assert list(leaver.user.memberships.all()) == [elsewhere]
+
+
+def test_a_member_whose_rename_got_stuck_can_be_invited_back(alice, acorn, browser, invite):
+    provider, ada = make_provider(alice), make_person(acorn, email=ADA)
+    make_person(acorn, email="taken@corp.example")
+    for address in (ADA, "taken@corp.example"):
+        enter(provider, address, subject="ada")
+    services.remove_member(actor=alice.actor, membership_id=ada.membership.pk)
+    browser(ada).post(f"{invite(is_same_person=True)}/accept")
+    assert accounts_reset_by(ADA) == [member().user] == [ada.user]

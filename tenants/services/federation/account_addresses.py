@@ -33,7 +33,9 @@ def follow_provider(*, actor: Actor, user: User, address: str, is_accepted: bool
     former = next((it for it in held if domain_of(it) in domains), None)
     is_taken = accounts.find_owner(address=address) or User.objects.filter(email__iexact=address).exists()
     if former is None or is_taken or not is_accepted:
-        if not find_stand_in(address, user.pk) and not _has_had(user, address):
+        if find_stand_in(address, user.pk):
+            allow_resets(account_id=user.pk, address=address)
+        elif not _has_had(user, address):
             block_resets(account_id=user.pk, address=former or user.email.lower())
         return
     allow_resets(account_id=user.pk, address=address)
@@ -45,7 +47,7 @@ def follow_provider(*, actor: Actor, user: User, address: str, is_accepted: bool
         with acting_in(member.organization_id):
             record_recovery(member, address)
             record_loss(member, former, AddressLoss.RENAMED)
-            record_arrival(member)
+            record_arrival(member, address)
             audit.record(actor, action="member.address_changed", target=member, changes=changes)
 
 

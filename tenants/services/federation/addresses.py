@@ -17,7 +17,7 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.models import AddressLoss, Login, MailKind, Membership, ScimUser, User
-from tenants.recovery import confirmed_addresses
+from tenants.recovery import confirmed_addresses, stand_in_address
 from tenants.roles import Role
 from tenants.services import accounts
 from tenants.services.address_reuse import (
@@ -25,7 +25,6 @@ from tenants.services.address_reuse import (
     free_address,
     is_shared_account,
     record_release,
-    stand_in_address,
     take_address,
 )
 from tenants.services.federation.domains import domain_of, verified_domains
@@ -61,7 +60,7 @@ def follow_rename(actor: Actor, member: Membership, *, former: str, address: str
     except Conflict as error:
         outcome, obstacle = "pending", error.message
     member.refresh_from_db()
-    record_arrival(member)
+    record_arrival(member, address)
     if member.user.email != before:
         audit.record(actor, action="member.address_changed", target=member, changes={"email": (before, address)})
     if outcome and (is_news or member.user.email != before):

@@ -199,7 +199,7 @@ def _join(
         limits=starting_limits(organization.pk, user.pk, provider.default_limits),
         awaited_address=awaited,
     )
-    record_arrival(member)
+    record_arrival(member, address)
     changes = {"email": (None, user.email), "role": (None, member.role)}
     if limits := member.effective_limits:
         changes["limits"] = (None, summarize(limits))

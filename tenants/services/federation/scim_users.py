@@ -333,5 +333,5 @@ def _record_return(row: ScimUser, member: Membership) -> None:
     rows = former_addresses(row.organization_id)
     left = rows.filter(account_id__in=[row.user_id], reason__in=LEAVING).exclude(address__in=addresses_of(member))
     lost = [it.pk for it in left if is_verified_address(row.organization_id, it.address)]
-    record_arrival(member, former_account_id=row.user_id)
+    record_arrival(member, row.address, former_account_id=row.user_id)
     rows.filter(pk__in=lost).update(reason=AddressLoss.RENAMED)

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from uuid import uuid4
+
 from allauth.mfa.models import Authenticator
 from django.db import transaction
-from django.db.models import Q
+from django.db.models.functions import Now
 
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
-from tenants.models import AddressLoss, FormerAddress, MailKind, User
-from tenants.recovery import IS_LOST, LEAVING, may_recover
+from tenants.models import AddressLoss, FormerAddress, MailKind, Membership, User
+from tenants.recovery import IS_LOST, LEAVING, mailbox_of, may_recover
 from tenants.services.accounts import end_all_sessions, remove_identities
 from tenants.services.lost_addresses import allow_resets
 from tenants.services.mails import queue_mail
@@ -59,10 +61,24 @@ def unblock_address(*, actor: Actor, user: User) -> None:
     Raises:
         Conflict: it is not blocked.
     """
-    address = user.email.lower()
-    if may_recover(user, address):
+    address = mailbox_of(user.email, user.pk)
+    if may_recover(user, user.email):
         raise Conflict("This account’s address is not blocked.")
     allow_resets(account_id=user.pk, address=address)
-    rows = FormerAddress.objects.filter(IS_LOST | Q(reason__in=LEAVING), account_id=user.pk, address=address)
-    rows.update(reason=AddressLoss.MOVED)
+    rows = FormerAddress.objects.filter(account_id=user.pk, address=address)
+    for row in rows.filter(IS_LOST):
+        rows.filter(pk=row.pk).update(reason=AddressLoss.MOVED)
+        if not Membership.objects.for_organization(row.organization_id).filter(user=user).exists():
+            # The organization must still tell this account from the address's next holder.
+            FormerAddress.objects.create(
+                organization_id=row.organization_id,
+                membership_id=row.membership_id if row.reason in LEAVING else uuid4(),
+                account_id=user.pk,
+                address=address,
+                reason=AddressLoss.LEFT,
+            )
+    # A rename that still waits is taken back too, so that the next one starts from this address.
+    if address == user.email.lower():
+        Membership.objects.filter(user=user, pk__in=rows.values("membership_id")).update(awaited_address="")
+    rows.update(doubted_until=Now())
     audit.record(actor, action="operator.user.address_unblocked", target=user, changes={"email": (None, address)})

@@ -155,7 +155,6 @@ def test_an_earlier_release_keeps_a_candidates_tasks_from_the_next_holder(direct
     directory.rename(directory.add(old), f"new-{old}")
     directory.add(old)
     assert tasks_of(old, "groups") == set()
-    assert tasks_of(f"new-{old}", "groups") == {key}
     Cluster.objects.update(release=current)
     assert tasks_of(old, "groups") == set()
     assert tasks_of(f"new-{old}", "groups") == {key}
@@ -200,3 +199,17 @@ def test_a_clusters_settings_are_listed_and_settled(
     directory.send("DELETE", successor)
     assert Departure.objects.get().setting_ids == [key] * is_kept
     assert api(alice).delete(f"{settings}/{key}").status_code == (204 if is_kept else 404)
+
+
+def test_a_second_settlement_keeps_what_the_first_has_handed_over(alice, api, directory, old, tasks, view_engine):
+    entry, keys = directory.add(old), tasks.replace("tasks", "sender-keys")
+    path = f"/api/v1/departures/{member(old).pk}/settlement"
+    key = api(person(old)).post(keys, {"name": unique("key")}, format="json").json()["id"]
+    view_engine.add_task(users=[old])
+    directory.send("DELETE", entry)
+    # This release cannot replace the candidate, so the departure stays.
+    Cluster.objects.update(release=Release.objects.get_or_create(pk="1.8.0")[0])
+    for is_kept in (True, False):
+        body = {"successor_id": alice.membership.pk, "keeps_credentials": is_kept}
+        assert [it["kind"] for it in api(alice).post(path, body, format="json").json()["leftovers"]] == ["tasks"]
+    assert api(alice).delete(f"{keys}/{key}").status_code == 204
