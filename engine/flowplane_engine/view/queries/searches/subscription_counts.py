@@ -25,7 +25,7 @@ SELECT CAST(s.definition AS TEXT) AS {_KEY}, s.process_id AS processDefinitionId
 FROM (SELECT x.step, x.instance FROM {SUBSCRIPTIONS.sources[0]} WHERE {{}}) found
 CROSS JOIN steps s ON s.id = found.step GROUP BY s.definition"""
 
-route = Router[ViewRequest](Since("1.9.0"), dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route = Router[ViewRequest](Since("1.9.0"), dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,))
 
 
 def _make_page(request: ViewRequest, parts: list[dict[str, Any]]) -> dict[str, Any]:
