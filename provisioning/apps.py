@@ -11,7 +11,7 @@ class ProvisioningConfig(AppConfig):
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
         from provisioning.services.notifications import alert_mails, notice_mails  # noqa: PLC0415 - as above
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
-        from provisioning.services.sanctions import notices  # noqa: PLC0415 - as above
+        from provisioning.services.operator.sanctions import notices  # noqa: PLC0415 - as above
         from provisioning.workflows import task_mails  # noqa: PLC0415 - as above
         from tenants.services import closures  # noqa: PLC0415 - as above
 

@@ -24,7 +24,7 @@ from provisioning.models import Cluster, SanctionCase
 from provisioning.reconciler.periodic import clean_up_regions, clean_up_store
 from provisioning.services.closing import progress
 from provisioning.services.operator.actions import ACTIONS, perform
-from provisioning.services.sanctions import cases
+from provisioning.services.operator.sanctions import cases
 from tenants import mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind

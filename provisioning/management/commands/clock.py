@@ -37,8 +37,8 @@ from provisioning.services.maintenance.waves.planning import start_for_end_of_su
 from provisioning.services.moves import remains
 from provisioning.services.notifications import alert_mails, notice_mails
 from provisioning.services.operator import draining, lost_regions
+from provisioning.services.operator.sanctions import cases
 from provisioning.services.releases import release_checks
-from provisioning.services.sanctions import cases
 from provisioning.services.self_tests import runs as self_tests
 from provisioning.services.stores import (
     backup_damage,

@@ -29,7 +29,7 @@ from provisioning.services.operator import (
     suspensions,
 )
 from provisioning.services.operator.run import ActionRun, within
-from provisioning.services.sanctions import holds
+from provisioning.services.operator.sanctions import holds
 from provisioning.services.self_tests import runs as self_tests
 from tenants import audit, mail
 from tenants import services as tenancy

@@ -12,7 +12,7 @@ from provisioning.services.changes import save_change
 from provisioning.services.cluster.clusters import suspend_cluster
 from provisioning.services.operator import suspensions
 from provisioning.services.operator.run import ActionRun, within
-from provisioning.services.sanctions import last_backups
+from provisioning.services.operator.sanctions import last_backups
 from provisioning.services.validating.validation import validate_deletion
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import DEBT_REASON

@@ -25,9 +25,9 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import CaseStage, ClusterUse, SanctionCase
 from provisioning.services import stale_database
 from provisioning.services.operator.run import ActionRun
+from provisioning.services.operator.sanctions import measures, notices, use
+from provisioning.services.operator.sanctions.measures import RULES
 from provisioning.services.operator.suspensions import is_held_by_operator, lock_with_clusters
-from provisioning.services.sanctions import measures, notices, use
-from provisioning.services.sanctions.measures import RULES
 from provisioning.sql import is_unavailable
 from tenants import audit
 from tenants.db_time import database_now

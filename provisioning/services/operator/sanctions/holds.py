@@ -9,7 +9,7 @@ from common.errors import Conflict
 from provisioning.models import CaseStage, Cluster, SanctionCase
 from provisioning.services.operator import closures, suspensions
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.sanctions import cases, measures
+from provisioning.services.operator.sanctions import cases, measures
 from tenants.errors import DEBT_REASON
 from tenants.models import Organization
 from tenants.services.closures import find_closure
