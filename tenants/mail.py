@@ -238,6 +238,7 @@ def _send(rendered: RenderedMail, row: OutgoingMail) -> DeliveryResult:
             log.warning("mail %s (%s): its file cannot be made: %s", row.pk, row.kind, error.internal or error.code)
             if row.attempts + 1 < _ATTEMPTS_WITH_FILE:
                 return DeliveryResult.DEFERRED
+            OutgoingMail.objects.filter(pk=row.pk).update(lacks_file=True)
             message.body = f"{rendered.body}\nThe file could not be attached. Ask the sender of this mail for it.\n"
     try:
         with get_connection() as server:  # `message.send` alone leaves the socket open after a refused login

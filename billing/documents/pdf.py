@@ -78,7 +78,7 @@ def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
     seller, buyer = Party(**invoice.seller), Party(**invoice.buyer)
     category = TaxCategory(invoice.tax_category)
     lines = list(invoice.lines.all())
-    amounts = {"net": invoice.net, "tax": invoice.tax, "total": invoice.total}
+    amounts = {name: getattr(invoice, name) for name in ("net", "tax", "total", "prepaid", "payable")}
     return {
         "invoice": invoice,
         "title": f"{invoice.get_kind_display()} {invoice.number}" if invoice.is_final else "Draft invoice",

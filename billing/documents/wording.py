@@ -48,7 +48,7 @@ def describe_replacement(invoice: Invoice) -> str:
 
 def describe_payment_terms(invoice: Invoice) -> str:
     """Return how to pay by transfer, or nothing. The words must stay true however the invoice is settled later."""
-    if not (invoice.due_on and invoice.total and invoice.seller["iban"]):
+    if not (invoice.due_on and invoice.payable > 0 and invoice.seller["iban"]):
         return ""
     # An invoice of an earlier release keeps the words that it was issued with.
     otherwise = " or allocated to a cost centre" if invoice.is_allocated is None else ""

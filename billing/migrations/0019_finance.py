@@ -64,6 +64,7 @@ class Migration(migrations.Migration):
                 related_name="replacements",
             ),
         ),
+        migrations.AddField("invoice", "prepaid", models.BigIntegerField(default=0, db_default=0)),
         migrations.CreateModel(
             "PaymentPosting",
             [

@@ -54,6 +54,8 @@ class Invoice(OwnedByOrganization):
     tax_percent = models.DecimalField(max_digits=5, decimal_places=2)
     net = models.BigIntegerField()
     tax = models.BigIntegerField()
+    # What had been paid for the replaced invoice when this one was issued.
+    prepaid = models.BigIntegerField(default=0, db_default=0)
     # Both are set when it becomes final, if they apply: a `ConvertedTax`, and what confirmed the buyer's VAT ID.
     conversion = models.JSONField(null=True, blank=True)
     vat_evidence = models.JSONField(null=True, blank=True)
@@ -84,6 +86,11 @@ class Invoice(OwnedByOrganization):
     def total(self) -> int:
         """The amount with tax."""
         return self.net + self.tax
+
+    @property
+    def payable(self) -> int:
+        """What its documents ask for. It is negative if more than the total was paid in advance."""
+        return self.total - self.prepaid
 
     @property
     def period(self) -> Period:

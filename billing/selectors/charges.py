@@ -82,15 +82,27 @@ def plan_next_attempt(invoice: Invoice, payer: Payer, now: datetime) -> datetime
     """Return when the card is charged next for an unpaid invoice. A charge that has not failed is its last."""
     if has_pending_charge(invoice) or _find_stop(invoice, payer):
         return None
-    failed_at = [row.created_at for row in list_card_payments(invoice, PaymentKind.PAYMENT)]
+    failed_at = [row.created_at for row in list_card_payments(invoice, PaymentKind.PAYMENT) if _is_own(row, invoice)]
     return find_next_attempt(failed_at, payer.requested_at, now)
+
+
+def is_reopened(invoice: Invoice) -> bool:
+    """Return whether an unpaid invoice had been paid, so that the card is not charged for it again."""
+    counted = [
+        row for row in invoice.payments.all() if row.outcome == PaymentOutcome.SUCCEEDED and _is_own(row, invoice)
+    ]
+    return any(row.method == PaymentMethod.CARD or row.reverses for row in counted)
+
+
+def _is_own(payment: Payment, invoice: Invoice) -> bool:
+    """A replacement gets a charge of its own for what is left, unless the cardholder has disputed the earlier one."""
+    return not invoice.replaces_id or payment.created_at >= invoice.created_at or bool(payment.dispute_status)
 
 
 def _find_stop(invoice: Invoice, payer: Payer | None) -> ChargeStop | None:
     if payer and payer.checkout_invoice == invoice.pk:
         return ChargeStop.CHECKOUT_OPEN
-    counted = [row for row in invoice.payments.all() if row.outcome == PaymentOutcome.SUCCEEDED]
-    if any(row.method == PaymentMethod.CARD or row.reverses for row in counted):
+    if is_reopened(invoice):
         return ChargeStop.REOPENED
     if not payer or not payer.has_card:
         return ChargeStop.NO_CARD

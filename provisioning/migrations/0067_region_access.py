@@ -9,9 +9,14 @@ class Migration(migrations.Migration):
 
     operations = [
         migrations.AddField(
-            model_name="region",
-            name=name,
-            field=ArrayField(models.UUIDField(), default=list, db_default=[], editable=False),
-        )
-        for name in ("reserved_for", "confined_organizations")
+            "announcement", "is_private", models.BooleanField(default=False, db_default=False, editable=False)
+        ),
+        *(
+            migrations.AddField(
+                model_name="region",
+                name=name,
+                field=ArrayField(models.UUIDField(), default=list, db_default=[], editable=False),
+            )
+            for name in ("reserved_for", "confined_organizations")
+        ),
     ]

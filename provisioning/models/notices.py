@@ -38,6 +38,8 @@ class Announcement(models.Model):
     # Drafted for an unreachable region, and not yet touched by an operator.
     is_automatic = models.BooleanField(default=False, db_default=False, editable=False)
     published_at = models.DateTimeField(null=True, editable=False)
+    # It was published for a reserved region, and stays off the status page after that reservation.
+    is_private = models.BooleanField(default=False, db_default=False, editable=False)
     # How many mailings operators have asked for, and the last one that the clock process has queued.
     mailings = models.IntegerField(default=0, db_default=0, editable=False)
     queued_mailing = models.IntegerField(default=0, db_default=0, editable=False)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
-from django.db.models import DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet, Subquery
+from django.db.models import CharField, DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet, Subquery
 from django.db.models.fields.json import KT
 from django.db.models.functions import Cast, Coalesce, Now
 from django.utils.timesince import timesince
@@ -240,6 +240,21 @@ def _with_edge(state: str, rows: QuerySet[Region]) -> QuerySet[Region]:
     return rows.filter(pk__in=figures.get(state, ()), maintenance_since=None)
 
 
+def _mailed_without_file(rows: QuerySet[Invoice]) -> QuerySet[Invoice]:
+    mails = OutgoingMail.objects.filter(lacks_file=True)
+    return rows.alias(key=Cast("pk", CharField())).filter(key__in=mails.values("subject_id"))
+
+
+def _misplaced(rows: ClusterQuerySet) -> QuerySet[Cluster]:
+    """An earlier release, as after a rollback, places clusters without regard to reservations and confinements."""
+    is_misplaced = Q(pk__in=[])
+    for region in Region.list_with_access():
+        present = region.clusters.values_list("organization", flat=True).distinct()
+        candidates = present if region.reserved_for else region.all_confined
+        is_misplaced |= Q(region=region, organization__in=[key for key in candidates if not region.admits(key)])
+    return rows.live().filter(is_misplaced)
+
+
 def _if(is_so: Callable[[], bool]) -> Callable[[QuerySet[Any]], QuerySet[Any]]:
     return lambda rows: rows if is_so() else rows.none()
 
@@ -439,6 +454,8 @@ OPERATOR_ALERTS = {
     "cases": OperatorAlert("Cases stuck", SanctionCase, lambda rows: rows.filter(waiting_since__lt=Now() - 2 * _DAY)),
     "notice": OperatorAlert("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
     "payments": OperatorAlert("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
+    "invoice_files": OperatorAlert("Invoices mailed without PDF", Invoice, _mailed_without_file),
+    "misplaced": OperatorAlert("In a forbidden region", Cluster, _misplaced),
     "drafts": OperatorAlert("Held draft invoices", Invoice, select_for_operators),
     "numbers": OperatorAlert("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
 }

@@ -70,7 +70,7 @@ def describe_notices(found: Iterable[Announcement]) -> list[NoticeDetail]:
     for row in rows:
         where = ", ".join(names.get(slug, slug) for slug in row.regions)
         updates = [NoticeUpdate(it["id"], datetime.fromisoformat(it["at"]), it["text"]) for it in row.updates]
-        is_reserved = not reserved.isdisjoint(row.regions)
+        is_reserved = row.is_private or not reserved.isdisjoint(row.regions)
         details.append(NoticeDetail(row, row.kind.capitalize() + (where and f" in {where}"), updates, is_reserved))
     return details
 
@@ -94,7 +94,7 @@ def public_notices(*, with_ended: bool = False) -> list[NoticeDetail]:
         ends_at__lte=Now() - HISTORY if with_ended else Now()
     )
     reserved = ArraySubquery(Region.objects.exclude(reserved_for=[]).values("pk"))
-    rows = rows.exclude(regions__overlap=reserved)
+    rows = rows.filter(is_private=False).exclude(regions__overlap=reserved)
     return describe_notices(rows.order_by(F("ends_at").desc(nulls_first=True), "-published_at")[: 2 * MAX_OPEN_NOTICES])
 
 

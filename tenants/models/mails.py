@@ -65,6 +65,8 @@ class OutgoingMail(models.Model):
     refused_at = models.DateTimeField(null=True, blank=True)
     # Set if that refusal did not blame the recipient, and so may apply to all mail.
     suspected_at = models.DateTimeField(null=True, editable=False)
+    # Its attachment could not be made, and nobody has asked for the mail again.
+    lacks_file = models.BooleanField(default=False, db_default=False, editable=False)
 
     class Meta:
         indexes = [models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="mail_due")]

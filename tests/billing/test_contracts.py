@@ -7,7 +7,7 @@ import pytest
 from pypdf import PdfReader
 
 from billing.enums import Meter
-from billing.models import BillingAccount, PriceBook
+from billing.models import BillingAccount, Invoice, PriceBook
 from billing.pricing.periods import Period
 from billing.selectors.statements import compute_statements
 from billing.services.accounts import change_details
@@ -15,6 +15,7 @@ from billing.services.collecting.payment_mails import queue_payment_mails
 from billing.services.invoicing.invoice_mails import queue_due_mails
 from billing.services.prices.price_books import preview_publication, publish_book
 from common.errors import InvalidRequest
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from tenants import mail
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
@@ -146,6 +147,7 @@ def test_without_pango_the_mail_waits_and_then_says_that_it_lacks_its_file(
 
     assert ["could not be attached" in it.body for it in mailoutbox] == [True] * sent
     assert OutgoingMail.objects.filter(due_at__isnull=False).count() == 2 - sent
+    assert OPERATOR_ALERTS["invoice_files"].select(Invoice.objects.all()).exists() is bool(sent)
 
 
 def test_the_owner_is_warned_of_a_debt_too(invoice, alice):

@@ -16,8 +16,10 @@ from billing.documents.pdf import convert_html, write_pdf
 from billing.errors import NoElectronicInvoice, PdfUnavailable
 from billing.models import BillingAccount, ExchangeRate, Resource, Seller
 from billing.pricing.money import format_money
+from billing.services.collecting.payments import record_transfer
 from billing.services.collecting.receivables import take_in_invoices
 from billing.services.invoicing.corrections import add_adjustment, finalize_early, issue_credit_note
+from billing.services.invoicing.reissue import reissue_invoice
 from tenants.actor import SYSTEM
 from tests.billing import mustang
 from tests.billing.invoice_rows import ADDRESS, make_draft, make_invoice
@@ -101,8 +103,12 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
     Seller.objects.create(**GERMAN_SELLER)
     domestic = bill(legal_name=ODD_NAME, street="Eichenweg 7", city="Hamburg", country="DE", reference="PO 4711")
     converted = bill_with_rate("JPY", "EUR", "DE")
+    record_transfer(actor=SYSTEM, invoice_id=domestic.pk, amount=domestic.total - 500, reference="SEPA 7")
+    with taking_payments():
+        replacement = reissue_invoice(actor=SYSTEM, invoice_id=domestic.pk, reason="Name", now=domestic.review_until)
     pdfs = {
         "domestic": domestic,
+        "replacement": replacement,
         "credit-note": issue_credit_note(
             actor=SYSTEM, invoice_id=converted.pk, net=1001, reason="Outage", now=domestic.review_until
         ),
@@ -133,6 +139,8 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
         "without-colour-profile.pdf": "PDF:invalid XML:valid",
         "wrong-sum.xml": "PDF:absent XML:invalid",
     }, log
+    assert "Left to pay €5.00" in read_text(files["replacement.pdf"])
+    assert find_texts(read_attachment(files["replacement.pdf"]), "DuePayableAmount") == ["5.00"]
     assert [find_texts(files[f"{name}.xml"], "CategoryCode")[-1] for name in xmls] == ["O", "AE", "S", "O", *"SSSS"]
     assert find_texts(files["consumer-in-yen.xml"], "GrandTotalAmount") == [str(xmls["consumer-in-yen"].total)]
     assert find_texts(read_attachment(files["domestic.pdf"]), "Name").count(ODD_NAME) == 1

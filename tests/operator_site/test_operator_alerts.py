@@ -165,6 +165,10 @@ def break_rows(person):
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
     rows["drafts"] = update(make_draft(person.organization), hold_reasons=["exchange_rate"])
     rows["numbers"] = NumberSeries.objects.update_or_create(kind="invoice", defaults={"is_held": True})[0]
+    rows["invoice_files"] = rows["drafts"]
+    update(rows["mail"], subject_id=str(rows["drafts"].pk), lacks_file=True)
+    rows["misplaced"] = rows["undrained"]
+    update(region, confined_organizations=[person.organization.pk])
     return rows
 
 
@@ -192,7 +196,7 @@ def test_each_alert_has_a_tile_a_filter_and_a_metric(site, alice, region, settin
     assert rows.keys() == OPERATOR_ALERTS.keys(), "give each alert a row here"
     for name, row in rows.items():
         url, count = tiles[name]
-        slug = "old" if name == "undrained" else "pretend"
+        slug = "old" if name in ("undrained", "misplaced") else "pretend"
         assert (count, gauges[name, slug if OPERATOR_ALERTS[name].region_path else ""]) == ("1", 1), name
         assert list(site.get(url).context["cl"].result_list) == [row], name
     panels = json.loads((FILES / "dashboard.json").read_text())["panels"]

@@ -10,13 +10,13 @@ from django.db import transaction
 from stdnum import iban
 
 from billing.documents.pdf import write_pdf
-from billing.enums import PaymentOutcome
 from billing.models import Invoice, Payer, UnannouncedInvoice
 from billing.pricing.money import format_money
 from billing.pricing.tax import Party
 from billing.providers import has_provider
 from billing.selectors.accounts import find_account
-from billing.selectors.balances import query_unpaid
+from billing.selectors.balances import query_current, query_unpaid
+from billing.selectors.charges import is_reopened
 from billing.selectors.recipients import load_recipients
 from tenants import mail
 from tenants.models import MailKind, OutgoingMail
@@ -69,15 +69,24 @@ def _explain_settlement(invoice: Invoice) -> str:
     """Say how an invoice is paid, so that nobody transfers what a card or an allocation settles."""
     if invoice.credits_id or not invoice.total:
         return ""
+    if (current := query_current(invoice).get()) != invoice:
+        return f"The invoice {current.number} has replaced it. Book and settle that one instead."
     if invoice.is_allocated or not has_provider():
         return "It is allocated to the organization's cost centre, so there is nothing to transfer."
     if (unpaid := query_unpaid().filter(pk=invoice.pk).first()) is None:
         return "It is already settled, so there is nothing to transfer."
-    if invoice.payments.filter(outcome=PaymentOutcome.SUCCEEDED).exists():
-        left = format_money(unpaid.balance, invoice.currency)
-        return f"After earlier payments and refunds, {left} is left to pay. The page “Payment” says how."
+    if unpaid.balance == invoice.total:
+        return _explain_payment(invoice)
+    return f"{format_money(unpaid.balance, invoice.currency)} is left to pay. {_explain_payment(invoice)}"
+
+
+def _explain_payment(invoice: Invoice) -> str:
+    account = Party(**invoice.seller).iban
+    transfer = f"Transfer it to IBAN {iban.format(account)} with the reference {invoice.number}"
+    if is_reopened(invoice):
+        return f"{transfer}." if account else "A member can pay it on the page “Payment”."
     if Payer.objects.for_organization(invoice.organization_id).exclude(card_id="").exists():
         return "It is charged to the organization's card, so there is nothing to transfer."
-    if account := Party(**invoice.seller).iban:
-        return f"Transfer it to IBAN {iban.format(account)} with the reference {invoice.number}, or add a card."
+    if account:
+        return f"{transfer}, or add a card."
     return "The organization has no card yet. A member can add one on the page “Payment”."

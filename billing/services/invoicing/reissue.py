@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any
 from uuid import UUID
 
-from billing.enums import InvoiceKind, PaymentMethod
+from billing.enums import InvoiceKind, PaymentMethod, PaymentOutcome
 from billing.errors import InvoiceHeld
 from billing.models import Invoice, InvoiceLine, Payer, UnannouncedInvoice
 from billing.selectors.balances import query_balances
@@ -20,7 +20,9 @@ from billing.services.invoicing.numbers import lock_invoices
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
-from tenants.models import Membership
+from tenants.models import Membership, OutgoingMail
+
+_MONEY = (PaymentMethod.CARD, PaymentMethod.BANK_TRANSFER)
 
 
 @lock_invoices()
@@ -41,8 +43,13 @@ def reissue_invoice(
         issue_credit_note(actor=actor, invoice_id=invoice.pk, net=None, reason=reason, now=now)
     earlier_notes = list(invoice.credit_notes.order_by("created_at", "number"))[:-1]
     replacement = _draft_replacement(invoice, earlier_notes if keeps_credits else [], now)
-    # An allocation stays, so that it is reversed at the old cost centre and booked to the new one.
-    invoice.payments.exclude(method=PaymentMethod.ALLOCATION).update(invoice=replacement)
+    # Only money moves. The credit note reverses an allocation or a write-off, and the new invoice is settled anew.
+    invoice.payments.filter(method__in=_MONEY).update(invoice=replacement)
+    if (forfeited := _sum_payments(invoice, [PaymentMethod.WRITE_OFF])) < 0:
+        # A refund that was written off has just gone to the replacement.
+        invoice.payments.create(
+            organization_id=invoice.organization_id, method=PaymentMethod.WRITE_OFF, amount=-forfeited
+        )
     Payer.objects.filter(checkout_invoice=invoice.pk).update(checkout_invoice=replacement.pk)
     finalize_drafts(actor=actor, drafts=[replacement], now=now)
     if replacement.holds:
@@ -62,6 +69,7 @@ def resend_invoice(*, actor: Actor, invoice_id: UUID) -> None:
         raise Conflict("A draft is mailed when it becomes final.")
     if not list_recipients(invoice.organization_id):
         raise Conflict("This organization has no address left. Download the PDF, and send it yourself.")
+    OutgoingMail.objects.filter(subject_id=str(invoice.pk), lacks_file=True).update(lacks_file=False)
     UnannouncedInvoice.objects.get_or_create(invoice=invoice)
     audit.record(actor, action="operator.invoice.resent", target=invoice, changes={"number": (None, invoice.number)})
 
@@ -81,6 +89,10 @@ def _get_replaceable(invoice_id: UUID) -> Any:
     return invoice
 
 
+def _sum_payments(invoice: Invoice, methods: Sequence[PaymentMethod]) -> int:
+    return sum(row.amount for row in invoice.payments.filter(method__in=methods, outcome=PaymentOutcome.SUCCEEDED))
+
+
 def _draft_replacement(invoice: Invoice, kept_notes: Sequence[Invoice], now: datetime) -> Invoice:
     lines = list(invoice.lines.all())
     for line in InvoiceLine.objects.filter(invoice__in=kept_notes).order_by("pk"):
@@ -95,6 +107,7 @@ def _draft_replacement(invoice: Invoice, kept_notes: Sequence[Invoice], now: dat
         review_until=now,
         currency=invoice.currency,
         net=sum(line.amount for line in lines),
+        prepaid=_sum_payments(invoice, _MONEY),
         # What was allocated is not charged to a card, even if the installation has begun to take cards since.
         is_allocated=invoice.is_allocated or invoice.payments.filter(method=PaymentMethod.ALLOCATION).exists(),
     )

@@ -449,6 +449,22 @@ groups:
           concern: numbers
           summary: No invoice is issued until an operator confirms the last number.
           runbook: docs/runbook.md#stale-database
+      - alert: FlowplaneInvoicesWithoutFile
+        expr: max without (instance, pod) (flowplane_concerns{concern="invoice_files"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: invoice_files
+          summary: Invoices were mailed without their PDF, because the clock process could not make it.
+          runbook: docs/billing/invoices.md#pango-and-fonts
+      - alert: FlowplaneClustersMisplaced
+        expr: max without (instance, pod) (flowplane_concerns{concern="misplaced"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          concern: misplaced
+          summary: Clusters are in a region that their organization may not use. Move them.
+          runbook: docs/admin/regions.md#a-region-for-one-customer
       - alert: FlowplaneInvoicesHeld
         expr: max without (instance, pod) (flowplane_concerns{concern="drafts"}) > 0
         for: 6h

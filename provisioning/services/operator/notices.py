@@ -33,6 +33,7 @@ def apply_fields(row: Announcement, fields: dict[str, Any]) -> audit.Changes:
             raise InvalidRequest(f"There is no region “{min(unknown)}”.", field="regions")
         if fields["regions"] != row.regions:
             _require_no_disclosure(fields["regions"])
+            row.is_private = _has_reserved(fields["regions"])
     for name in ("starts_at", "ends_at"):
         if fields.get(name) and fields[name].year not in _YEARS:
             raise InvalidRequest(f"Give a year from {_YEARS[0]} to {_YEARS[-1]}.", field=name)
@@ -46,6 +47,10 @@ def apply_fields(row: Announcement, fields: dict[str, Any]) -> audit.Changes:
     if row._state.adding and still_open.count() >= MAX_OPEN_NOTICES:
         raise Conflict(f"There are {MAX_OPEN_NOTICES} drafts and current notices. Delete or end one first.")
     return changes
+
+
+def _has_reserved(slugs: list[str]) -> bool:
+    return Region.objects.filter(pk__in=slugs).exclude(reserved_for=[]).exists()
 
 
 def _require_no_disclosure(slugs: list[str]) -> None:
@@ -81,6 +86,7 @@ def publish_notice(*, actor: Actor, notice_id: UUID, sends_mail: bool = True) ->
         raise Conflict("This notice has already ended. Correct its end, or give it a start.")
     _require_no_disclosure(row.regions)
     row.is_draft, row.published_at = False, now
+    row.is_private = _has_reserved(row.regions)
     row.starts_at = row.starts_at or now
     row.mailings += sends_mail
     changes = {"text": (None, row.text), "regions": (None, row.regions), "sends_mail": (None, sends_mail)}

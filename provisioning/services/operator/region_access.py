@@ -6,12 +6,13 @@ Each action gets an organization that is locked with its clusters.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from uuid import UUID
 
 from django.db.models import Q, QuerySet
 
 from common.errors import Conflict
+from provisioning import executor
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.errors import InvalidSpec
 from provisioning.models import Cluster, Move, Region
@@ -59,6 +60,9 @@ def reserve(run: ActionRun, organization: Organization, slug: str, together_with
     run.further_targets += others
     holders = Organization.objects.filter(pk__in=region.reserved_for).order_by("name")
     run.notes.append(f"The region “{slug}” is reserved for: {', '.join(map(str, holders))}.")
+    run.notes += _describe_stores(slug)
+    if Move.objects.filter(has_old_engine=True, old_region=region).exclude(organization__in=holders).exists():
+        run.notes.append("It still has old engines of other organizations’ moved clusters, until their removal is due.")
     if not region.is_open:
         run.notes.append("The region is closed. Open it on its page, so that it accepts clusters.")
     if (confining := list_confining(organization)) and slug not in confining:
@@ -85,7 +89,7 @@ def end_reservation(run: ActionRun, organization: Organization, slug: str, toget
         # An empty region would otherwise get the next cluster of any stranger.
         region.is_open = False
         run.notes.append(
-            "The region is no longer reserved, so its name and its service notices become public. It accepts no new "
+            "The region is no longer reserved, so its name and its future notices become public. It accepts no new "
             "clusters until you open it on its page."
         )
     region.save(update_fields=["reserved_for", "is_open"])
@@ -101,6 +105,9 @@ def confine(run: ActionRun, organization: Organization, slugs: Collection[str]) 
     _require_none(elsewhere, "The organization has clusters in other regions")
     _set_confining(organization, regions, slugs)
     run.notes.append(f"The organization uses only: {', '.join(list_confining(organization))}.")
+    run.notes += [note for slug in sorted(set(slugs)) for note in _describe_stores(slug)]
+    if Move.objects.filter(has_old_engine=True, organization=organization).exclude(old_region__in=slugs).exists():
+        run.notes.append("Other regions still have the old engines of its moved clusters, until their removal is due.")
     if len(set(slugs)) == 1:
         run.notes.append("If that region is drained or lost, its clusters wait until you add another.")
 
@@ -112,6 +119,14 @@ def lift_confinement(run: ActionRun, organization: Organization) -> None:
         raise Conflict("This organization is not confined to any regions.")
     _set_confining(organization, regions, ())
     run.notes.append(f"The organization can use: {', '.join(list_confinable(organization))}.")
+
+
+def _describe_stores(slug: str) -> Iterator[str]:
+    """Say where a region's data leaves it. The installation's settings decide that."""
+    if (store := executor.store_of(slug)) and store.is_shared:
+        yield f"The backups of “{slug}” go to the shared store, until you give the region a store of its own."
+    if executor.second_site_of(slug):
+        yield f"The backups of “{slug}” are also copied to its second site."
 
 
 def _find_others(organization: Organization, ids: Collection[str]) -> list[Organization]:

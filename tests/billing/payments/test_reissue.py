@@ -14,7 +14,7 @@ from billing.models import Invoice, Payment
 from billing.selectors.exports import export_month
 from billing.selectors.revenue import sum_revenue
 from billing.services.accounts import change_details
-from billing.services.collecting.payments import record_transfer
+from billing.services.collecting.payments import record_transfer, write_off
 from billing.services.collecting.receivables import take_in_invoices
 from billing.services.invoicing.invoice_mails import queue_due_mails
 from billing.services.invoicing.reissue import reissue_invoice
@@ -200,3 +200,60 @@ def test_a_checkout_of_the_old_invoice_pays_the_new_one(stripe, alice):
     check_again()
 
     assert (state_of(first), state_of(second)) == (("Credited", 0), ("Paid", 0))
+
+
+def test_tax_that_has_become_due_is_charged_to_the_card(stripe, alice):
+    first, _ = pay_by_card(stripe, alice)
+    make_taxing_seller()
+    change_details(actor=alice.actor, details=ADDRESS)
+
+    second = reissue(first)
+    check_again()
+    check_again()
+
+    assert (sorted(list_taken(stripe)), state_of(second)) == ([second.tax, first.total], ("Paid", 0))
+
+
+def test_a_card_that_was_refunded_for_the_credit_note_pays_the_new_invoice(stripe, alice):
+    first, _ = pay_by_card(stripe, alice)
+    credit(first)
+    run_clock()
+
+    second = reissue(first)
+    check_again()
+
+    assert (list_taken(stripe), list_refunded(stripe)) == ([first.total] * 2, [first.total])
+    assert state_of(second) == ("Paid", 0)
+
+
+def test_a_disputed_card_is_not_charged_for_the_new_invoice(stripe, alice):
+    first, charge = pay_by_card(stripe, alice)
+    stripe.dispute(charge.provider_id, first.total)
+    check_again()
+
+    reissue(first)
+    check_again()
+
+    assert list_taken(stripe) == [first.total]
+
+
+def test_what_was_written_off_is_due_again(stripe, alice):
+    first = issue(alice)
+    write_off(actor=SYSTEM, invoice_id=first.pk, reason="Unknown company")
+
+    second = reissue(first)
+    run_clock()
+
+    assert (state_of(first), state_of(second)) == (("Credited", 0), ("Open", first.total))
+
+
+def test_the_mails_say_which_invoice_counts_and_what_is_left(stripe, alice):
+    first = issue(alice)
+    record_transfer(actor=SYSTEM, invoice_id=first.pk, amount=first.total - 500, reference="SEPA 7")
+
+    reissue(first)
+    queue_due_mails()
+
+    _, old, new = sorted(render_mails("invoice_issued"), key=lambda sent: sent.subject)
+    assert "INV-000002 has replaced it" in old.body
+    assert "€5.00 is left to pay" in new.body

@@ -30,7 +30,7 @@ def without_local_region():
 
 
 def reserve(organization, slug):
-    act("organization_reserve_region", organization, region=slug)
+    return act("organization_reserve_region", organization, region=slug)
 
 
 def confine(organization, *slugs):
@@ -264,3 +264,18 @@ def test_a_shared_reservation_ends_for_both_while_their_clusters_stay(shared, ac
 def test_a_region_is_not_shared_with_an_unknown_organization(other, acorn):
     with pytest.raises(InvalidSpec, match="No organization has the ID “Birch”"):
         act("organization_reserve_region", acorn, region="other", together_with=["Birch"])
+
+
+def test_a_notice_stays_private_after_the_reservation(other, acorn):
+    notice = Announcement.objects.create(kind="outage", text="Down", regions=["other"], is_draft=True)
+    reserve(acorn, "other")
+    token_client(sign_in("fleet"), "fleet").post(f"/api/v1/operator/notices/{notice.pk}/publish", {}, format="json")
+
+    act("organization_end_reservation", acorn, region="other")
+
+    assert Announcement.objects.get().published_at
+    assert public_notices() == []
+
+
+def test_a_reservation_says_that_the_store_is_shared(cluster, acorn):
+    assert "go to the shared store" in " ".join(reserve(acorn, "pretend").notes)
