@@ -262,6 +262,7 @@ SPECTACULAR_SETTINGS = {
     "POSTPROCESSING_HOOKS": [
         "drf_spectacular.hooks.postprocess_schema_enums",
         "config.web.openapi.describe_problems",
+        "config.web.openapi_clients.suit_generators",
     ],
     "ENUM_NAME_OVERRIDES": {
         "StageEnum": [stage.value for stage in Stage],

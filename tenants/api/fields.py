@@ -34,7 +34,8 @@ class NameField(serializers.CharField):
         super().__init__(**{"trim_whitespace": False, "allow_blank": True, **options})
 
 
-@extend_schema_field({"type": "string", "anyOf": [{"format": "date-time"}, {"format": "date"}]})
+# No format covers both a time and a date, and generated clients cannot compile a choice of formats.
+@extend_schema_field({"type": "string"})
 class ExpiryField(serializers.DateTimeField):
     """When a credential expires. A plain date includes that whole day, as in the console."""
 

@@ -84,6 +84,8 @@ def _type_name(schema: _Node) -> str:
         name = schema["$ref"].rpartition("/")[2]
         target = load_document()["components"]["schemas"][name]
         text = f"[{name}](rest-schemas.md#{name.lower()})" if "properties" in target else _type_name(target)
+    elif "x-by-status" in schema:  # the other choices have rows of their own
+        text = _type_name(schema["oneOf"][0])
     elif choices := schema.get("oneOf") or schema.get("anyOf") or schema.get("allOf"):
         text = " or ".join(dict.fromkeys(map(_type_name, choices)))
     elif "enum" in schema:

@@ -11,7 +11,7 @@ COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies
 CHEAP = "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"
 
 
-def provide_program(name, pom, sha256, *sources, transitive=True):
+def provide_program(name, pom, sha256, *sources, transitive=True, scope="runtime"):
     """Return a folder with the compiled `sources`, and with the dependencies of a pom.xml in lib/.
 
     `sha256` is that of all jars, in the order of their names. A jar that contains its dependencies is not `transitive`.
@@ -25,7 +25,7 @@ def provide_program(name, pom, sha256, *sources, transitive=True):
         if not program.exists():
             unfinished = program.with_suffix(".unfinished")
             shutil.rmtree(unfinished, ignore_errors=True)
-            _download(pom, unfinished / "lib", cache / "maven", transitive)
+            _download(pom, unfinished / "lib", cache / "maven", transitive, scope)
             _verify(unfinished / "lib", sha256)
             if sources:
                 command = ["javac", "-proc:none", "-cp", f"{unfinished}/lib/*", "-d", unfinished, *sources]
@@ -39,8 +39,8 @@ def java(program, megabytes):
     return ["java", *CHEAP, f"-Xmx{megabytes}m", "-cp", f"{program}:{program}/lib/*"]
 
 
-def _download(pom, folder, repository, transitive):
-    command = ["mvn", "--quiet", "--batch-mode", "--strict-checksums", "--file", pom, COPY, "-DincludeScope=runtime"]
+def _download(pom, folder, repository, transitive, scope):
+    command = ["mvn", "--quiet", "--batch-mode", "--strict-checksums", "--file", pom, COPY, f"-DincludeScope={scope}"]
     options = f"-Dmaven.repo.local={repository}", f"-DoutputDirectory={folder}", f"-DexcludeTransitive={not transitive}"
     subprocess.run([*command, *options], check=True, env={"MAVEN_OPTS": " ".join(CHEAP), **os.environ})
 
