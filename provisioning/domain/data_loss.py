@@ -73,8 +73,9 @@ class DataLoss:
     def describe(self) -> str:
         """Say which nodes have data, and up to which time."""
         if self.is_outdated:
+            nodes = sorted({*self.empty_nodes, *self.surviving_nodes})
             sentences = [
-                f"The data on {name_nodes(self.surviving_nodes)} is empty or an older copy. Another cell knows of "
+                f"The data on {name_nodes(nodes)} is empty or an older copy. Another cell knows of "
                 "later work, which is lost unless the current data is brought back."
             ]
         else:

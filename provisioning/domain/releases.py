@@ -44,6 +44,7 @@ class Feature(Enum):
     ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
     CALLER_FILTERS = auto()  # a filter can match an instance by the problems of those that it calls
+    EMPTY_CELL_CONTINUATION = auto()  # a cell without any data can continue from what the other cells know
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
     LINKED_MODELS = auto()  # it knows what drafts and versions call, and has a quick dry run for the editor
     CAMUNDA7 = auto()  # it runs the models of Camunda 7, and serves /engine-rest
@@ -151,6 +152,7 @@ TABLE = (
         data_format=7,
         adds=(
             Feature.ACTIVITY,
+            Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
             Feature.LIVE_REVOCATION,
             Feature.REPLICA_REBUILD,

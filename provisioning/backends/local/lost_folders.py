@@ -10,7 +10,8 @@ from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import has_cell_data
 from provisioning.domain.cells import cell_of, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
-from provisioning.domain.spec import DesiredCluster, DesiredSize
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import DesiredCluster
 
 
 def list_used_cells(cluster: ClusterFolder, desired: DesiredCluster) -> list[int]:
@@ -18,13 +19,19 @@ def list_used_cells(cluster: ClusterFolder, desired: DesiredCluster) -> list[int
     return [it for it in list_cells(desired.size) if it in desired.cells_with_data or cluster.cell_marker(it).exists()]
 
 
-def find_lost_folders(cluster: ClusterFolder, size: DesiredSize, cell: int) -> DataLoss | None:
+def find_lost_folders(cluster: ClusterFolder, desired: DesiredCluster, cell: int) -> DataLoss | None:
     """Return what is left if most of a cell's nodes with a log server lack their data folder, or else None."""
+    size = desired.size
     log_nodes = log_nodes_of(size, cell)
-    if len(log_nodes) == 1 or not cluster.was_launched or has_cell_data(cluster, log_nodes):
+    if not cluster.was_launched or has_cell_data(cluster, log_nodes):
         return None
     nodes = [node for node in cluster.nodes() if cell_of(size, node.node_id) == cell]
     survivors = [node for node in nodes if node.has_data and _has_joined(node)]
+    if not survivors and _can_continue_empty(cluster, desired, cell):
+        # The engine lets the last node stand in for a survivor.
+        return DataLoss(tuple(log_nodes), (max(log_nodes),), lacks_folders=True, cell=cell, is_outdated=True)
+    if len(log_nodes) == 1:
+        return None
     record_times = []
     for node in survivors:
         if not node.has_log_files:
@@ -38,6 +45,13 @@ def find_lost_folders(cluster: ClusterFolder, size: DesiredSize, cell: int) -> D
         lacks_folders=True,
         cell=cell,
     )
+
+
+def _can_continue_empty(cluster: ClusterFolder, desired: DesiredCluster, cell: int) -> bool:
+    """Return whether another cell can tell which keys a cell without any data has given out."""
+    if not supports(desired.release.version, Feature.EMPTY_CELL_CONTINUATION) or cell not in desired.cells_with_data:
+        return False
+    return any(has_cell_data(cluster, log_nodes_of(desired.size, other)) for other in desired.cells_with_data)
 
 
 def _has_joined(node: NodeFolder) -> bool:

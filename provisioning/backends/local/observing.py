@@ -107,7 +107,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
     for_clients = {state.node.node_id: state.report for state in states if state.report and state.takes_clients}
     observed = with_health(with_reports(observed, desired, reports), desired, for_clients)
     observed = with_damage(observed, desired.size, [state.node.node_id for state in states if state.is_damaged])
-    lost_folders = (find_lost_folders(cluster, desired.size, cell) for cell in list_used_cells(cluster, desired))
+    lost_folders = (find_lost_folders(cluster, desired, cell) for cell in list_used_cells(cluster, desired))
     loss = choose_loss(desired, reports, filter(None, lost_folders))
     return _add_backup(with_loss(observed, desired, loss), desired, cluster)
 

@@ -139,7 +139,7 @@ class EngineStarter:
 
     def _is_loss_accepted(self, node: NodeFolder) -> bool:
         """Return whether an operator has given up its cell's missing folders, and empty nodes would await survivors."""
-        loss = find_lost_folders(self.cluster, self.desired.size, self._cell_of(node))
+        loss = find_lost_folders(self.cluster, self.desired, self._cell_of(node))
         if loss is None or not supports(self.desired.release.version, Feature.LOSS_DETECTION):
             return False
         return loss.is_accepted(self.desired.decision_about(loss))

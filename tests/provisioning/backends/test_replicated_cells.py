@@ -127,6 +127,21 @@ def test_two_cells_are_restored_to_a_time(harness):
             ledger.check(engine)
 
 
+def test_a_cell_without_any_data_continues_after_a_decision(harness):
+    with new_cluster(harness, size=replace(SMALL, cells=2, nodes=2, partitions=2)) as first:
+        reconcile_fully(harness, first)
+        desired = replace(first, requires_data=True)
+        with client(harness, desired) as engine:
+            retried(engine.deploy)
+        suspend(harness, desired)
+        harness.empty_disks(desired, 1)
+        converge(harness.backend, desired, harness.next_token, lambda it: it.node(0).healthy and it.data_loss)
+
+        reconcile_fully(harness, replace(desired, loss_accepted_at=datetime.now(UTC), loss_accepted_cell=2))
+
+        fill_both_cells(harness, desired, Ledger())
+
+
 def test_both_cells_take_instances_at_one_address(harness, cluster, ledger):
     fill_both_cells(harness, cluster, ledger)
     with client(harness, cluster) as engine:

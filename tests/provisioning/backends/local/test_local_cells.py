@@ -3,6 +3,7 @@
 import shutil
 import signal
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
@@ -77,3 +78,16 @@ def test_a_new_cell_that_has_run_does_not_start_empty_before_it_is_recorded(harn
     observed = harness.backend.observe(growing)
     assert [node.node_id for node in observed.nodes if node.running] == list(first.node_ids)
     assert size == SMALL or observed.data_loss.empty_nodes == (3, 4, 5)
+
+
+@pytest.mark.parametrize(("size", "lost"), [(SMALL, [1]), (THREE_NODES, [3, 4, 5])])
+def test_a_cell_without_any_folder_starts_after_a_decision(harness, size, lost):
+    cluster = harness.desired(size=doubled(size), requires_data=True)
+    harness.start(cluster)
+    kill(harness, cluster, lost)
+    for node_id in lost:
+        shutil.rmtree(harness.folder(cluster).node(node_id).data)
+
+    harness.start(replace(cluster, loss_accepted_at=datetime.now(UTC), loss_accepted_cell=2))
+
+    assert all(node.running for node in harness.backend.observe(cluster).nodes)
