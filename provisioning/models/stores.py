@@ -43,6 +43,9 @@ class StoredFolder(models.Model):
     # Short work: a second site's latest objects, or a home's key.
     poll_at = models.DateTimeField(null=True)
     poll_error = models.TextField(default="")
+    # The store's key from which a home's engine last got its own, and since when it may still have an earlier one.
+    key_fingerprint = models.TextField(default="", db_default="")
+    key_changed_at = models.DateTimeField(null=True)
     # Long work: whole copies and deletions.
     due_at = models.DateTimeField(null=True)
     error = models.TextField(default="")

@@ -20,7 +20,7 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Cluster, ClusterKeys
 from provisioning.monitoring import kept
-from provisioning.services.stores import cluster_keys
+from provisioning.services.stores import cluster_keys, store_keys
 from tenants.auth.session_store import count_earlier_sessions
 from tenants.tokens.fingerprints import FINGERPRINT_LENGTH, fingerprint_of, list_master_fingerprints
 from tenants.tokens.keys import signing_keys
@@ -66,6 +66,7 @@ def report_keys() -> list[KeyReport]:
         *_report("Session key", session_keys, _list_sessions()),
         *_report("Certificate authority", authorities, [*_list_unchecked(authorities), *_list_certificates()]),
         *_report_signing_keys(),
+        _report_store_keys(),
     ]
 
 
@@ -146,6 +147,15 @@ def _report_signing_keys() -> Iterator[KeyReport]:
         else:
             state, needs = KeyState.NEEDED, [f"Tokens. It retires by itself at {format_minute(key.retires_at)}."]
         yield KeyReport("Signing key", key.kid[:FINGERPRINT_LENGTH], state, needs)
+
+
+def _report_store_keys() -> KeyReport:
+    """The settings have only a store's present key, so all earlier ones share one entry."""
+    needs = [
+        f"Cluster {cluster_id}: its nodes. {error or 'Flowplane replaces their key once it reaches their region.'}"
+        for cluster_id, error in store_keys.select_changing().order_by("pk").values_list("cluster", "poll_error")
+    ]
+    return KeyReport("Backup store key", "(earlier)", KeyState.NEEDED if needs else KeyState.UNUSED, needs)
 
 
 def _list_cluster_needs(masters: list[str]) -> Iterator[Need]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import asdict
 from datetime import timedelta
 from typing import Any
@@ -25,8 +24,6 @@ NAME = "stores"
 MAX_PROBE_AGE = timedelta(hours=1)
 MAX_LAG = timedelta(minutes=5)
 MAX_FILL_TIME = timedelta(hours=6)
-# During a rolling restart, a process with the store's earlier key may still hand that key to engines.
-ROLLOUT_SECONDS = 180.0
 
 
 class StoreWatch:
@@ -34,17 +31,14 @@ class StoreWatch:
 
     def __init__(self) -> None:
         self._hours: dict[str, int] = {}
-        self._repeat_at: float | None = time.monotonic() + ROLLOUT_SECONDS
 
     def __call__(self) -> None:
         """Plan the folders, and keep each region's counts and the result of its store's probe."""
         store_folders.plan_folders()
-        if self._repeat_at is not None and time.monotonic() >= self._repeat_at:
-            self._repeat_at = None
-            self._hours.clear()
         found: dict[str, Any] = {}
         for region in (it for it in Region.objects.all() if executor.store_of(it.pk)):
             found[region.pk] = _count_clusters(region)
+            store_keys.note_key(region.pk)
             try:
                 scope = executor.backend_of(region.pk, region.backend).store_access.find_scope()
             except ControlPlaneError as error:

@@ -320,6 +320,7 @@ REASONS = {
     "provisioning.KeptFigures.name": "constant defined in the code, or a month",
     "provisioning.KeptFigures.figures": "counts, sums and ids of our own rows; health of regions and stores",
     "provisioning.StoredFolder.location": "a bucket's address from the settings",
+    "provisioning.StoredFolder.key_fingerprint": "the fingerprint of a store's key from the settings",
     "provisioning.StoredFolder.source": "a bucket's address from the settings",
     "provisioning.StoredFolder.role": "one of the roles",
     "provisioning.StoredFolder.region_slug": "a region's slug",

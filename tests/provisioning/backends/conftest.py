@@ -155,22 +155,20 @@ def backup_store(open_folder: Path) -> Iterator[BackupStore]:
 
 
 @contextmanager
-def served_store(
-    folder: Path, address: str = "127.0.0.1", *, port: int = 0, secret: str = "of-the-tests"
-) -> Iterator[BackupStore]:
+def served_store(folder: Path, address: str = "127.0.0.1") -> Iterator[BackupStore]:
     """Run an S3 store that rclone serves from a folder."""
-    port = port or free_port()
+    port = free_port()
     program = shutil.which("rclone", path=str(Path(sys.executable).parent))
     assert program is not None
     (folder / "store" / "backups-of-tests").mkdir(parents=True)
     server = subprocess.Popen(
         [program, "serve", "s3", "--config", "/dev/null", "--addr", f"{address}:{port}", str(folder / "store")],
-        env={"RCLONE_AUTH_KEY": f'"tests,{secret}"', "PATH": "/usr/bin:/bin"},
+        env={"RCLONE_AUTH_KEY": '"tests,of-the-tests"', "PATH": "/usr/bin:/bin"},
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
     store = BackupStore(
-        f"http://{address}:{port}", "local", "backups-of-tests", "tests", secret, master_keys=MASTER_KEYS
+        f"http://{address}:{port}", "local", "backups-of-tests", "tests", "of-the-tests", master_keys=MASTER_KEYS
     )
     deadline = time.monotonic() + 30
     while not can_connect(port, address):

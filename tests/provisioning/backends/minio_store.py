@@ -35,10 +35,14 @@ def _serving(documents):
 
 
 @contextmanager
-def served_minio(folder, address="127.0.0.1"):
+def served_minio(folder, address="127.0.0.1", *, port=0, secret="of-the-tests"):
     """Yield the `store`, a `token_file`, and the `documents` that are served at `url`."""
-    key, token_file, listen = rsa.generate_private_key(65537, 2048), folder / "token", f"{address}:{free_port()}"
-    store = BackupStore(f"http://{listen}", "us-east-1", "scoped", "tests", "of-the-tests", master_keys=("m",))
+    key, token_file, listen = (
+        rsa.generate_private_key(65537, 2048),
+        folder / "token",
+        f"{address}:{port or free_port()}",
+    )
+    store = BackupStore(f"http://{listen}", "us-east-1", "scoped", "tests", secret, master_keys=("m",))
     public = jwt.algorithms.RSAAlgorithm.to_jwk(key.public_key(), as_dict=True)
     documents = {"/keys": {"keys": [{**public, "kid": "1"}]}}
 

@@ -5,6 +5,7 @@ from datetime import timedelta
 import pytest
 from cryptography.fernet import Fernet
 from django.core.management import CommandError, call_command
+from django.db.models import F
 from django.db.models.functions import Now
 from django.utils import timezone
 
@@ -16,11 +17,12 @@ from provisioning.backends.engine.node import NodeStatus, explain_failed_restore
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.encryption import derive_key_id
 from provisioning.domain.enums import BackupState
-from provisioning.models import Backup, Cluster, ClusterKeys
+from provisioning.models import Backup, Cluster, ClusterKeys, Region, StoredFolder
 from provisioning.monitoring import keys
 from provisioning.monitoring.keys import KeyState
+from provisioning.monitoring.stores import StoreWatch
 from provisioning.services.cluster import automatic_restarts
-from provisioning.services.stores import cluster_keys
+from provisioning.services.stores import cluster_keys, store_keys
 from tenants import tokens
 from tenants.tokens.fingerprints import fingerprint_of
 from tenants.tokens.secret_values import reencrypt_all
@@ -257,3 +259,29 @@ def test_a_replicated_cluster_that_cannot_read_new_keys_is_restarted(alice, regi
     automatic_restarts.restart_outdated()
 
     assert cluster.operations.filter(kind="restart").exists()
+
+
+def test_a_stores_earlier_key_is_needed_until_each_engine_was_given_the_new_one_twice(cluster, settings):
+    def run_clock():
+        watch()
+        store_keys.renew_due()
+        return keys.report_keys()[-1]
+
+    def let_time_pass():
+        StoredFolder.objects.update(
+            poll_at=F("poll_at") - store_keys.CONFIRM_AFTER,
+            key_changed_at=F("key_changed_at") - store_keys.CONFIRM_AFTER,
+        )
+
+    Region.objects.exclude(pk=cluster.region_id).delete()
+    watch = StoreWatch()
+    assert run_clock().state is KeyState.UNUSED
+
+    settings.BACKUP_STORE = settings.BACKUP_STORE | {"access_key": "second", "secret_key": "new"}
+    Region.objects.update(unreachable_since=Now())
+    assert str(cluster.pk) in run_clock().needs[0]
+    let_time_pass()
+    Region.objects.update(unreachable_since=None)
+    assert run_clock().state is KeyState.NEEDED
+    let_time_pass()
+    assert run_clock().state is KeyState.UNUSED

@@ -11,7 +11,8 @@ import logging
 import time
 from abc import ABC, abstractmethod
 from contextlib import suppress
-from hashlib import sha256
+from functools import cache
+from hashlib import pbkdf2_hmac, sha256
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
@@ -33,6 +34,12 @@ NO_KEY = "none"
 def profile_of(store: BackupStore) -> str:
     """Return the name of a store's profile in the file."""
     return f"store-{sha256(store.location.encode()).hexdigest()[:12]}"
+
+
+@cache
+def fingerprint_key(store: BackupStore) -> str:
+    """Return a name for a store's key. Engines see it, so the hash is slow."""
+    return pbkdf2_hmac("sha256", store.secret_key.encode(), store.access_key.encode(), 100_000, dklen=4).hex()
 
 
 class StoreAccess(ABC):
@@ -97,9 +104,7 @@ class StoreAccess(ABC):
         store, hours = require_store(self._store), self.find_scope().hours
         file, name, renew_at = configparser.ConfigParser(interpolation=None), profile_of(store), 0.0
         # Some stores revoke the keys of a key that was replaced.
-        # An engine without a scoped key has the secret itself, and needs a new one even under the same name.
-        shared_secret = "" if hours else store.secret_key
-        issuer = sha256(f"{store.access_key} {store.role_arn} {hours}{shared_secret}".encode()).hexdigest()[:12]
+        issuer = sha256(f"{fingerprint_key(store)} {store.role_arn} {hours}".encode()).hexdigest()[:12]
         try:
             file.read_string(present)
         except configparser.Error:

@@ -28,7 +28,6 @@ from provisioning.models import Region, StoredFolder
 from provisioning.monitoring.stores import StoreWatch
 from provisioning.reconciler import periodic
 from provisioning.services.stores import store_keys, store_upkeep
-from tests.provisioning.backends.conftest import served_store
 from tests.provisioning.backends.contract_harnesses import LocalEngineHarness, client
 from tests.provisioning.backends.minio_store import served_minio
 from tests.provisioning.conftest import cluster_request
@@ -104,16 +103,19 @@ def test_a_probe_finds_stores_that_do_not_scope(minio, backup_store, monkeypatch
     assert "could read another folder" in key_scope.find_scope(minio.store).reason
 
 
-def test_a_new_secret_of_the_same_access_key_reaches_an_engine(harness, tmp_path):
+def test_a_new_secret_of_the_same_access_key_renews_an_engines_key(harness, tmp_path):
     desired = harness.desired()
     port = free_port()
-    with served_store(tmp_path / "before", port=port) as store:
-        harness.with_settings(store=store).start(desired, [0], fencing_token=1)
+    with served_minio(tmp_path, port=port) as before:
+        harness.with_settings(store=before.store).start(desired, [0], fencing_token=1)
+    file = harness.folder(desired).store_key
+    first = key_in(file, before.store)
 
-    with served_store(tmp_path / "after", port=port, secret="the-new-secret") as store:
-        harness.with_settings(store=store).store_access.renew_key(desired.cluster_id)
+    with served_minio(tmp_path, port=port, secret="the-new-secret") as after:
+        harness.with_settings(store=after.store).store_access.renew_key(desired.cluster_id)
 
-    assert "the-new-secret" in harness.folder(desired).store_key.read_text()
+        assert key_in(file, after.store) != first
+        StoreClient(key_in(file, after.store)).write(f"{desired.cluster_id}/object", b"ours")
 
 
 def test_while_the_token_service_is_down_an_engine_starts_without_the_stores_own_key(harness, minio):
