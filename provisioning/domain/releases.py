@@ -62,6 +62,7 @@ class Feature(Enum):
     LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
     LOAD_FIGURES = auto()  # its nodes measure their load, and name their bottleneck
+    RESTORE_LOSSES = auto()  # a restore counts all history and events that it could not bring back
     SEALING_KEY_FILE = auto()  # it reads new sealing keys while it runs, and reports which it needs
 
 
@@ -157,6 +158,7 @@ TABLE = (
             Feature.LIVE_REVOCATION,
             Feature.REPLICA_REBUILD,
             Feature.LOAD_FIGURES,
+            Feature.RESTORE_LOSSES,
             Feature.SEALING_KEY_FILE,
         ),
     ),

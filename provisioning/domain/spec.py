@@ -56,6 +56,8 @@ class RestoreFault(StrEnum):
     BACKUP_UNUSABLE = "backup_unusable"  # the restore would fail again on any node
     STORE_UNAVAILABLE = "store_unavailable"  # this says nothing about the backup
     KEY_MISSING = "key_missing"  # the backup works again once its master key is back
+    HISTORY_INCOMPLETE = "history_incomplete"  # no release could bring the whole history back
+    HISTORY_UNCHECKED = "history_unchecked"  # this says nothing about the backup either
 
 
 class TaskState(StrEnum):

@@ -16,7 +16,7 @@ from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, Stage, StepKind
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, RestoreFault
-from provisioning.errors import UpgradeFailed
+from provisioning.errors import BackupNotUsable, UpgradeFailed
 from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
@@ -28,6 +28,7 @@ from tenants.actor import SYSTEM, Actor
 from tenants.services.organizations import lock_unless_suspended
 
 REHEARSAL_FAILED = UpgradeFailed.code
+REHEARSAL_VOID = BackupNotUsable.code
 
 
 @transaction.atomic
@@ -145,13 +146,16 @@ def delete_copy(
 def record_failure(row: Cluster, message: str, *, fault: RestoreFault | None = None) -> None:
     """Record on the backup that its temporary copy failed to start, and delete the copy."""
     assert row.drill_of_id is not None, "not a restore test copy"
-    if WaveMember.objects.filter(rehearsal__cluster=row).exists():
+    is_rehearsal = WaveMember.objects.filter(rehearsal__cluster=row).exists()
+    if is_rehearsal and fault is RestoreFault.HISTORY_INCOMPLETE:
+        row.operations.filter(kind=OperationKind.CREATE).update(error_code=REHEARSAL_VOID)
+    elif is_rehearsal:
         # The new release is in doubt, and the team's backup is not.
         delete_copy(row, error_code=REHEARSAL_FAILED, message=message)
         return
     backup = Backup.objects.filter(pk=row.drill_of_id)
     backup.update(error_message=f"The last restore test failed. {message}")
-    # A store's outage says nothing about the backup, and retention spares only one that has passed.
-    if fault is not RestoreFault.STORE_UNAVAILABLE:
+    # Our own outage says nothing about the backup, and retention spares only one that has passed.
+    if fault not in (RestoreFault.STORE_UNAVAILABLE, RestoreFault.HISTORY_UNCHECKED):
         backup.update(verified_at=None, recovery_seconds=None, loss_seconds=None)
     delete_copy(row)

@@ -64,6 +64,7 @@ class ReplayPlan(msgspec.Struct):
     Attributes:
         is_move: all else continues too.
         expects_history: the backup is of a release that backs up its history, so a gap in the replay is a loss.
+        taken_at: the backup's time, on the clock of the node that took it.
     """
 
     partitions: dict[int, PartitionPlan]
@@ -71,3 +72,4 @@ class ReplayPlan(msgspec.Struct):
     is_move: bool = False
     lacks_checkpoint: bool = False
     expects_history: bool = False
+    taken_at: int = 0

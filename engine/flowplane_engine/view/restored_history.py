@@ -78,7 +78,9 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
             return
         plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
         cause = LossCause.DISK_SHORTAGE if plan.lacks_checkpoint and not was_damaged else LossCause.DAMAGE
-        losses = LossCounter(database, cause, progress.now)
+        # A restore test knows these losses by their time, so it follows the backup's even if this clock is behind.
+        lost_at = max(progress.now, plan.taken_at + 1)
+        losses = LossCounter(database, cause, lost_at)
         # An interrupted attempt may have counted the loss already.
         if was_damaged or (plan.lacks_checkpoint and not list_losses(database, progress.now)):
             # The history now begins at the backup's snapshots.
@@ -99,7 +101,7 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
             # The view then begins at the restored state, and stores the gap.
             logger.error("history_not_restored reason=%s", describe_failure(error))
             (ended,) = database.execute("SELECT count(*) FROM instances WHERE state != 'active'").fetchone()
-            damage = LossCounter(database, LossCause.DAMAGE, progress.now)
+            damage = LossCounter(database, LossCause.DAMAGE, lost_at)
             # Running instances lose their past too.
             damage.add(LossKind.INSTANCES if ended else LossKind.LOG_ENDS, ended or 1)
             tables.clear_tables(database)

@@ -28,6 +28,7 @@ def test_a_damaged_or_missing_checkpoint_counts_as_lost_history(tmp_path, conten
         (restored / HISTORY_COPY).write_bytes(content)
     plan = ReplayPlan({1: PartitionPlan("snapshot", snapshot_position=40, logs=[], end=40, continues_at=40)}, None)
     chain = Chain("chain", NOW, 1, [40], generation=0 if content is None else 1, checkpoint_size=30)
+    plan.taken_at = NOW + 60_000
     plan.lacks_checkpoint = chain.lacks_checkpoint
     (restored / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
     settings = ViewSettings(str(tmp_path), origin="restored")
@@ -35,3 +36,4 @@ def test_a_damaged_or_missing_checkpoint_counts_as_lost_history(tmp_path, conten
 
     with closing(asyncio.run(open_history(settings, progress))) as database:
         assert [(loss.kind, loss.cause, loss.count) for loss in list_losses(database, NOW)] == expected
+        assert all(loss.last_at > plan.taken_at for loss in list_losses(database, NOW))

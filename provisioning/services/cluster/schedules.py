@@ -13,10 +13,11 @@ from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, OperationKind
-from provisioning.domain.spec import Lifecycle
+from provisioning.conditions import from_json
+from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, ConditionType, OperationKind, is_true
+from provisioning.domain.spec import Lifecycle, RestoreFault
 from provisioning.errors import InMaintenance, NoRegionAvailable, OperationInProgress
-from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation, OperationStep
 from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.services import drills
 from provisioning.services.cluster.clusters import back_up_cluster
@@ -120,7 +121,13 @@ def _fail_if_timed_out(cluster_id: UUID) -> bool:
     row = _timed_out_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
     if row is None:
         return False
-    drills.record_failure(row, "The temporary copy was not healthy within an hour.")
+    if is_true(from_json(row.conditions), ConditionType.AVAILABLE):
+        waits = OperationStep.objects.filter(operation__cluster=row).exclude(waits_for="")
+        sentences = ["The temporary copy was healthy, but its history was not checked within an hour."]
+        sentences += waits.values_list("waits_for", flat=True)
+        drills.record_failure(row, " ".join(sentences), fault=RestoreFault.HISTORY_UNCHECKED)
+    else:
+        drills.record_failure(row, "The temporary copy was not healthy within an hour.")
     return True
 
 

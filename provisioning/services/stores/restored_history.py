@@ -18,6 +18,7 @@ from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
 from provisioning.domain.cells import list_cells, log_nodes_of
 from provisioning.domain.enums import StepKind
 from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import RestoreFault
 from provisioning.models import Backup
 from provisioning.services.outcomes import ReconcileResult
 
@@ -42,24 +43,28 @@ def check_history(inputs: read.ReconcileInput, result: ReconcileResult) -> Recon
             [backend.read_figures(row.pk, node_id, cell) for node_id in log_nodes_of(row.size, cell)]
             for cell in list_cells(row.size)
         ]
-        nodes = [node for cell in cells for node in cell]
-        if _has_new_loss(backend, backup, nodes):
-            return result.as_failed_restore(_INCOMPLETE)
-    except (Temporary, Permanent):
-        return _as_waiting(result)
+    except (Temporary, Permanent) as error:
+        return _as_waiting(result, error.message)
+    nodes = [node for cell in cells for node in cell]
     if any(node.view is ViewStatus.NO_SPACE for node in nodes):
-        return result.as_failed_restore(_NO_SPACE)
-    return result if all(map(_has_read_history, cells)) else _as_waiting(result)
-
-
-def _has_new_loss(backend: ClusterBackend, backup: Backup, nodes: list[NodeFigures]) -> bool:
-    """The history brings along what its cluster had lost before the backup, which is no fault of the backup."""
+        return result.as_failed_restore(_NO_SPACE, RestoreFault.HISTORY_INCOMPLETE)
+    if not all(map(_has_read_history, cells)):
+        return _as_waiting(result, _WAITING)
     lost_at_ms = max(node.history_lost_at_ms or 0 for node in nodes)
-    if not lost_at_ms:
-        return False
-    # The manifest's time is from an engine's clock, as the loss's is.
-    manifest = LogArchive(backend.bucket(), backup.cluster_id).find_backup(backup.number)
-    return EPOCH + lost_at_ms * MILLISECOND > (manifest or backup).taken_at
+    return _judge_loss(result, backend, backup, lost_at_ms) if lost_at_ms else result
+
+
+def _judge_loss(result: ReconcileResult, backend: ClusterBackend, backup: Backup, lost_at_ms: int) -> ReconcileResult:
+    """The history brings along what its cluster had lost before the backup, which is no fault of the backup."""
+    try:
+        manifest = LogArchive(backend.bucket(), backup.cluster_id).find_backup(backup.number)
+    except (Temporary, Permanent) as error:
+        return result.as_failed_restore(error.message, RestoreFault.STORE_UNAVAILABLE)
+    if EPOCH + lost_at_ms * MILLISECOND <= (manifest or backup).taken_at:
+        return result
+    # Unless the backup admits the gap, the copy's release may have caused it.
+    fault = RestoreFault.HISTORY_INCOMPLETE if manifest and manifest.has_gap else None
+    return result.as_failed_restore(_INCOMPLETE, fault)
 
 
 def _has_read_history(cell: list[NodeFigures]) -> bool:
@@ -67,7 +72,7 @@ def _has_read_history(cell: list[NodeFigures]) -> bool:
     return ViewStatus.CURRENT in views or views == {ViewStatus.UNUSED}
 
 
-def _as_waiting(result: ReconcileResult) -> ReconcileResult:
+def _as_waiting(result: ReconcileResult, reason: str) -> ReconcileResult:
     """The test's own time limit ends a wait that lasts."""
     action = result.action or planner.Wait(StepKind.AWAIT_HEALTHY)
-    return replace(result, action=action, is_settled=False, waits_for=_WAITING, due_in_seconds=POLL_SECONDS)
+    return replace(result, action=action, is_settled=False, waits_for=reason, due_in_seconds=POLL_SECONDS)

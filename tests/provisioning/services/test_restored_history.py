@@ -1,15 +1,22 @@
 """A restore test passes only if its copy has the whole history."""
 
+import json
 import time
+from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
+from django.db.models.functions import Now
 
 from common.errors import Temporary
 from provisioning import services
 from provisioning.backends.engine.figures import read_figures
+from provisioning.models import Backup, Cluster, WaveMember
+from provisioning.services.cluster import schedules
 from tests.provisioning.conftest import cluster_request
+from tests.provisioning.fake_bucket import manifest_of
 from tests.provisioning.helpers import create_backup, create_healthy, reconcile_until_idle
+from tests.provisioning.waves.fleet import Fleet, start
 
 STATUS = {"state": "serving", "reason": "", "node_id": 0, "view_node": 0, "view": "current", "history_losses": []}
 
@@ -47,12 +54,16 @@ def test_it_waits_until_the_active_view_has_read_the_history(region, operation, 
     assert operation.state == "succeeded"
 
 
-def test_it_waits_while_the_copy_cannot_be_asked(region, operation):
+def test_a_copy_that_cannot_be_asked_for_an_hour_leaves_the_earlier_result(region, operation):
     region.faults["read_figures"] = [Temporary("The region is down.")] * 8
-
+    Backup.objects.update(verified_at=Now(), recovery_seconds=1, loss_seconds=1)
     reconcile(operation)
+    Cluster.objects.update(created_at=Now() - timedelta(hours=2))
 
-    assert operation.state == "running"
+    schedules.fail_timed_out_drills()
+
+    assert Backup.objects.get().verified_at is not None
+    assert "history was not checked within an hour. The region is down." in Backup.objects.get().error_message
 
 
 def test_it_fails_if_the_restore_has_lost_history(region, operation):
@@ -79,3 +90,23 @@ def test_earlier_losses_and_the_size_limit_do_not_count(region, operation):
     reconcile(operation)
 
     assert operation.state == "succeeded"
+
+
+@pytest.mark.parametrize(("has_gap", "status"), [(True, "excluded"), (False, "failed")])
+def test_a_rehearsal_blames_the_release_unless_the_backup_admits_its_gap(region, has_gap, status):
+    fleet = Fleet(region, 1)
+    start()
+    fleet.tick()
+    copy = Cluster.objects.exclude(drill_of=None).get()
+    backup = copy.drill_of
+    manifest = json.loads(manifest_of(backup.created_at, since=backup.created_at))
+    manifest["archive"]["has_gap"] = has_gap
+    region.store.write(f"{backup.cluster_id}/1/{backup.number}/manifest.json", json.dumps(manifest).encode())
+    report(region, history_losses=[make_loss("damage", in_seconds=60)])
+
+    reconcile_until_idle(copy)
+    fleet.tick()
+
+    backup.refresh_from_db()
+    assert WaveMember.objects.get(rehearsal__cluster=copy).status == status
+    assert bool(backup.error_message) is has_gap

@@ -248,6 +248,7 @@ def _leave_history(
             (target / name).hardlink_to(fetched / name)
     chain = backup.manifest.archive
     plan = ReplayPlan({}, backup.manifest.until, is_move, lacks_checkpoint=bool(chain and chain.lacks_checkpoint))
+    plan.taken_at = backup.manifest.taken_at
     plan.expects_history = not Origin(release=backup.manifest.release).is_before("1.7.0")
     for partition in states:
         content = backup.manifest.partitions[partition]

@@ -97,6 +97,8 @@ class Manifest:
     cell_segments: tuple[int, ...] = ()
     # The keys that its settings are encrypted with.
     key_ids: frozenset[str] = frozenset()
+    # The engine knew that it left out a part of the history or the outside events.
+    has_gap: bool = False
 
     @property
     def cells(self) -> int:
@@ -199,6 +201,7 @@ def _parse_manifest(content: bytes) -> Manifest | None:
         segments=_number(archive, "segments"),
         ends=_ends(document),
         key_ids=_key_ids(_member(document, "cells", list) if version == CELLS_FORMAT else [document]),
+        has_gap=any(map(_has_gap, _member(document, "cells", list) if version == CELLS_FORMAT else [document])),
         cell_segments=_cell_segments(document) if version == CELLS_FORMAT else (),
         counts=tuple(
             Counts(_time(entry, "at"), *(_number(entry, name) for name in COUNTED))
@@ -225,6 +228,16 @@ def _key_ids(parts: list[Any]) -> frozenset[str]:
             case {"archive": {"documents": [str(origin), _]}}:
                 found.update(filter(KEY_ID.fullmatch, origin.partition("-")[2].split("+")))
     return frozenset(sorted(found)[:MAX_KEY_IDS])
+
+
+def _has_gap(part: object) -> bool:
+    match part:
+        case {"archive": {"has_gap": True}}:
+            return True
+        case {"archive": {"generation": 0, "checkpoint_size": int(size)}}:
+            # The chain began without disk space for the view's files.
+            return size > 0
+    return False
 
 
 def _ends(document: dict[str, Any]) -> tuple[int, ...]:

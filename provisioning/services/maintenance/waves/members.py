@@ -18,7 +18,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, FleetUpgrade, WaveMember
 from provisioning.policy.maintenance import MaintenanceState
 from provisioning.policy.waves import REHEARSAL, REST, EngineSigns, FleetState, MemberStatus, find_failure
-from provisioning.services.drills import REHEARSAL_FAILED
+from provisioning.services.drills import REHEARSAL_FAILED, REHEARSAL_VOID
 from provisioning.services.maintenance.due import IS_IDLE
 from provisioning.services.maintenance.kinds import IS_ARCHIVE_FAILING, is_serving
 
@@ -103,8 +103,9 @@ def _judge_rehearsal(row: _Row) -> _Verdict:
         return MemberStatus.STARTED, UNOBSERVED if row.unreachable_since else ""
     if operation and operation.state == OperationState.SUCCEEDED:
         return MemberStatus.WAITING if operation.kind == OperationKind.BACK_UP else MemberStatus.PASSED, ""
-    if operation and operation.kind == OperationKind.BACK_UP:
-        return MemberStatus.EXCLUDED, "The backup for its rehearsal was not taken."
+    if operation and (operation.kind == OperationKind.BACK_UP or operation.error_code == REHEARSAL_VOID):
+        problem = "was not taken" if operation.kind == OperationKind.BACK_UP else "cannot be restored whole"
+        return MemberStatus.EXCLUDED, f"The backup for its rehearsal {problem}."
     if operation and (operation.state == OperationState.FAILED or operation.error_code == REHEARSAL_FAILED):
         return MemberStatus.FAILED, f"Its rehearsal has failed. {without_notes(row.error)}"
     return MemberStatus.EXCLUDED, "Its rehearsal was cancelled."
