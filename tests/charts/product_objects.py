@@ -50,7 +50,7 @@ USED_PERMISSIONS = {
     "statefulsets": {"get", "list", "create", "patch", "delete"},
     "persistentvolumeclaims": {"list", "patch", "delete"},
     "persistentvolumes": {"get", "list", "patch"},
-    "pods": {"list", "delete"},
+    "pods": {"list", "patch", "delete"},
     "pods/proxy": {"get", "create"},
     "events": {"list"},
     **{key: {"list", "delete"} for key in FORMER_ENGINE_RESOURCES},
