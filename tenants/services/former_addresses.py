@@ -67,9 +67,14 @@ def record_arrival(
     earlier = set(own.values_list("membership_id", flat=True))
     for row in own.all():
         # A return under one address must not unblock another.
-        is_blocked = row.reused_at or is_lost(member.user, row.address) or is_invited_anew(member.user, row.address)
-        if is_blocked and mailbox_of(row.address, row.account_id) != address:
+        if mailbox_of(row.address, row.account_id) == address:
+            continue
+        if row.reused_at or is_lost(member.user, row.address):
             own.filter(pk=row.pk).update(reason=AddressLoss.RENAMED, membership_id=member.pk)
+        elif is_invited_anew(member.user, row.address):
+            # This block ends with the invitation.
+            own.filter(pk=row.pk).update(membership_id=member.pk)
+            own = own.exclude(pk=row.pk)
     if earlier and not is_expected:
         own.update(reason=AddressLoss.MOVED)
     elif earlier:

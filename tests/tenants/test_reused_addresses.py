@@ -164,6 +164,17 @@ def test_a_return_under_another_address_unblocks_nothing(alice, browser, leaver,
     assert FormerAddress.objects.get(reason="renamed").membership_id == member().pk
 
 
+@pytest.mark.parametrize("is_revoked", [True, False])
+def test_after_such_a_return_a_strangers_block_ends_with_its_invitation(browser, leaver, elsewhere, invite, is_revoked):
+    invite()
+    EmailAddress.objects.create(user=leaver.user, email="smith@corp.example", verified=True)
+    browser(leaver).post(f"{invite(email='smith@corp.example', is_same_person=True)}/accept")
+    set_role("flowplane_system")
+    if is_revoked:
+        Invitation.objects.filter(email=ADA).update(revoked_at=Now())
+    assert bool(accounts_reset_by(ADA)) is is_revoked
+
+
 def test_a_stand_in_is_blocked_with_its_mailbox(alice, elsewhere, is_verified, invite):
     second = join_as_new(invite())
     services.remove_member(actor=alice.actor, membership_id=second.pk)
