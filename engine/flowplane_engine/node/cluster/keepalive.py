@@ -2,7 +2,7 @@
 
 One expression or deployment cannot be interrupted, and on a fraction of a core it outlasts the others' patience. A new
 leader would only get the same command again. So a thread with a connection of its own speaks for the main thread, but
-only while that computes: a node that is frozen, or waits for a dead disk, is replaced as soon as ever.
+only while that computes: a node that is frozen, waits for its disk or loads a snapshot is still replaced at once.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from flowplane_engine.storage.log.client import LogClient, RequestFailed, make_t
 from flowplane_engine.storage.log.server import USER
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.node.cluster.connection import ClusterConnection
     from flowplane_engine.storage.log.client import LogAccess
@@ -27,24 +27,29 @@ if TYPE_CHECKING:
 KEEPALIVE_SUBJECT: Final = "keepalives"
 # A node that computes for longer than this may never stop.
 _MAX_SECONDS: Final = 20.0
+# Below this share of a core, the main thread rather waits than computes. The smallest size has a tenth of a core.
+_MIN_CPU_SHARE: Final = 0.02
+# The first command after idling may be a long one, so the thread goes on checking.
+_IDLE_CHECK_SECONDS: Final = 1.0
 
 
 class Keepalive:
     """Publishes the node's token. Create it in the main thread."""
 
-    def __init__(self, token: str, connection: ClusterConnection, idling: Idling) -> None:
+    def __init__(
+        self, token: str, connection: ClusterConnection, idling: Idling, is_loaded: Callable[[], bool]
+    ) -> None:
         self._token = token.encode()
         self._connection = connection
         self._idling = idling
         self._main_clock = time.pthread_getcpuclockid(threading.get_ident())
-        self._heartbeat_at = time.monotonic()
-        self._is_stopped = False
-        self._changed = threading.Event()
-        idling.listeners.append(self._changed.set)
+        self._is_loaded = is_loaded
+        self._stopped = threading.Event()
+        self.note_heartbeat()
 
     def note_heartbeat(self) -> None:
         """Note that the main thread has sent one."""
-        self._heartbeat_at = time.monotonic()
+        self._last_heartbeat = time.monotonic(), time.clock_gettime(self._main_clock)
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -53,13 +58,10 @@ class Keepalive:
         try:
             yield
         finally:
-            self._is_stopped = True
-            self._changed.set()
+            self._stopped.set()
 
     def _run(self) -> None:
-        while not self._is_stopped:
-            self._changed.wait(None if self._idling.is_on else TICK_SECONDS)
-            self._changed.clear()
+        while not self._stopped.wait(TICK_SECONDS):
             access = self._connection.access
             if access and self._is_needed(access):
                 with suppress(RequestFailed, OSError):
@@ -67,7 +69,13 @@ class Keepalive:
 
     def _is_needed(self, access: LogAccess) -> bool:
         is_connected = self._connection.client is not None and self._connection.access is access
-        return is_connected and not (self._is_stopped or self._idling.is_on)
+        return is_connected and not self._stopped.is_set()
+
+    def _is_computing(self) -> bool:
+        sent_at, cpu_before = self._last_heartbeat
+        seconds = time.monotonic() - sent_at
+        cpu_seconds = time.clock_gettime(self._main_clock) - cpu_before
+        return TICK_SECONDS < seconds < _MAX_SECONDS and cpu_seconds > _MIN_CPU_SHARE * seconds and self._is_loaded()
 
     async def _watch(self, access: LogAccess) -> None:
         """Connect in advance, because a handshake is slow while the main thread computes."""
@@ -75,8 +83,6 @@ class Keepalive:
             await client.connect(access.address, USER, access.password, make_tls_context(access.identity_file))
             client.adapt_pings(is_idle=True)
             while client.is_connected and self._is_needed(access):
-                used_before = time.clock_gettime(self._main_clock)
-                await asyncio.sleep(TICK_SECONDS)
-                is_computing = time.clock_gettime(self._main_clock) > used_before
-                if is_computing and TICK_SECONDS < time.monotonic() - self._heartbeat_at < _MAX_SECONDS:
+                await asyncio.sleep(_IDLE_CHECK_SECONDS if self._idling.is_on else TICK_SECONDS)
+                if self._is_computing():
                     await client.publish(KEEPALIVE_SUBJECT, self._token)

@@ -91,7 +91,7 @@ class ClusterNode(Node):
         self._served_jobs: frozenset[int] = frozenset()
         self._kept_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
-        self._keepalive = Keepalive(self._token, self._connection, idling)
+        self._keepalive = Keepalive(self._token, self._connection, idling, self._has_loaded_states)
         self._peers = Peers()
         self._rebuild = RebuildWatch(Rebuilds(folder.path, settings.disk_reserve_bytes), self._link)
         self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
@@ -453,6 +453,9 @@ class ClusterNode(Node):
             if self._server is not None:
                 self._server.watch_disk(is_full=self.capacity.shortage is Shortage.DISK_FULL)
             await self._send_heartbeat()
+
+    def _has_loaded_states(self) -> bool:
+        return all(it.is_loaded or it.id in self.postponed_partitions for it in self.replicas.values())
 
     def _forget_dead_peers(self) -> None:
         for peer in self._peers.tick():

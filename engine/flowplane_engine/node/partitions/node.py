@@ -122,9 +122,11 @@ class Node(ABC):
         self._folder = folder
         self._was_ready = False
         self._is_stopping = False
+        time_sharing = self.first_replica.partition.time_sharing
+        time_sharing.has_unwritten = lambda: any(it.partition.has_unwritten for it in replicas.values())
         for replica in replicas.values():
             replica.partition.host = self
-            replica.partition.time_sharing = self.first_replica.partition.time_sharing
+            replica.partition.time_sharing = time_sharing
 
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""

@@ -164,6 +164,11 @@ class Partition:
         """Like `is_leading`, but false once `stop` was called: further commands would delay the next leader."""
         return self.is_leading and not self._is_stopping
 
+    @property
+    def has_unwritten(self) -> bool:
+        """Whether a batch is being written, or callers wait for the next one."""
+        return self._is_writing or bool(self._callers)
+
     async def take_turn(self, kind: Hashable, request: Any = None) -> None:
         """Return when the node has time for a call of this kind. `request` is the call's message, if it has one.
 

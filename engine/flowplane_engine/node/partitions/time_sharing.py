@@ -24,17 +24,17 @@ if TYPE_CHECKING:
 TURN_SECONDS: Final = 0.02
 # Work counts as cheap up to this share of the last full turn.
 _CHEAP_SHARE: Final = 0.2
-# The pause after a full turn, as a share of that turn.
+# The pause after a full turn, as a share of that turn. It is repeated while responses wait for an append.
 _PAUSE_SHARE: Final = 0.1
-_MAX_PAUSE_SECONDS: Final = 0.05
+_MAX_PAUSES: Final = 5
 # A longer time rather says that the machine has stood still.
-_MAX_COST_SECONDS: Final = 0.5
+_MAX_COST_SECONDS: Final = 2.0
 _MIN_COST_SECONDS: Final = 0.0001
 _MAX_KINDS: Final = 1000
 MAX_WAITING: Final = 10_000
 _RESERVE_FACTOR: Final = 1.5
 # The node that has forwarded a call waits longer, so the client learns that nothing was done.
-MAX_WAIT_SECONDS: Final = 25.0
+MAX_WAIT_SECONDS: Final = 40.0
 
 
 @dataclass(slots=True)
@@ -46,10 +46,15 @@ class _Queue:
 
 
 class TimeSharing:
-    """Admits work. What is admitted counts as running until the next admission, or until the turn ends."""
+    """Admits work. What is admitted counts as running until the next admission, or until the turn ends.
+
+    Attributes:
+        has_unwritten: tells whether any partition has results that are not on disk yet.
+    """
 
     def __init__(self, max_bytes: int) -> None:
         """`max_bytes` bounds the requests that wait."""
+        self.has_unwritten: Callable[[], bool] = lambda: False
         self._max_bytes = max_bytes
         self._waiting_bytes = 0
         self._queues: dict[Hashable, _Queue] = {}
@@ -154,10 +159,14 @@ class TimeSharing:
 
     def _end_turn(self) -> None:
         self._count_time()
+        if self._pause and self._surprise_seconds > self._cheap_seconds:
+            # Work that seemed cheap has used up the pause.
+            self._pause.cancel()
+            self._pause = None
         # Under a steady load of cheap work every turn is full, and costly work must get in between two pauses.
         if self._used_seconds >= TURN_SECONDS and self._pause is None and not self._has_paused:
-            seconds = min(_PAUSE_SHARE * self._used_seconds, _MAX_PAUSE_SECONDS)
-            self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause)
+            seconds = _PAUSE_SHARE * self._used_seconds
+            self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause, seconds)
             self._cheap_seconds = _CHEAP_SHARE * self._used_seconds
         self._used_seconds = 0.0
         self._is_turn_open = False
@@ -171,7 +180,10 @@ class TimeSharing:
         if self._queues:
             self._wake_waiters()
 
-    def _end_pause(self) -> None:
+    def _end_pause(self, seconds: float, count: int = 1) -> None:
+        if count < _MAX_PAUSES and self.has_unwritten():
+            self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause, seconds, count + 1)
+            return
         self._pause = None
         self._has_paused = True
         self._open_turn()

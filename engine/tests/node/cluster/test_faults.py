@@ -3,7 +3,7 @@
 import json
 import shutil
 import signal
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import grpc
 import pytest
@@ -31,23 +31,27 @@ from flowplane_engine.__main__ import main
 from flowplane_engine.core.engine import Engine
 create = Engine.create_instance
 def create_instance(*arguments, **options):
-    end = time.monotonic() + 5
+    end = time.monotonic() + 8
     while time.monotonic() < end:
-        pass
+        {}
     return create(*arguments, **options)
 Engine.create_instance = create_instance
 main()
 """
 
 
-def test_a_leader_that_computes_one_command_for_seconds_keeps_its_partition(tmp_path):
-    with Cluster(tmp_path, partitions=1, program=("-c", SLOW_STARTS)) as cluster:
+@pytest.mark.parametrize(("work", "is_kept"), [("pass", True), ("time.sleep(0.2)", False)], ids=["computes", "crawls"])
+def test_an_idle_leader_keeps_its_partition_through_a_long_command_only_if_it_computes(tmp_path, work, is_kept):
+    with Cluster(tmp_path, partitions=1, program=("-c", SLOW_STARTS.format(work))) as cluster:
         cluster.deploy(process(start(), end()))
+        leader = cluster.nodes[cluster.leaders()[1]]
+        cluster.wait_until(lambda: leader.status()["is_idle"])
         terms = cluster.errors().count("leading partition=")
 
-        cluster.nodes[cluster.leaders()[1]].create()
+        with suppress(grpc.RpcError):
+            leader.create()
 
-        assert cluster.errors().count("leading partition=") == terms > 0
+        assert (cluster.errors().count("leading partition=") == terms) is is_kept
 
 
 def test_a_leader_is_killed_under_load_and_no_order_is_lost(cluster):

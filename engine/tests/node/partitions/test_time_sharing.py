@@ -89,6 +89,21 @@ def test_a_kind_that_fills_the_queues_is_refused_and_others_are_not():
     assert [isinstance(it, Overloaded) for it in machine.run(scenario)] == [False, False, False, True, False]
 
 
+@pytest.mark.parametrize(("append_seconds", "done"), [(0.07, 1), (60, 3)])
+def test_costly_work_waits_for_an_append_but_not_for_ever(append_seconds, done):
+    machine = Machine()
+    machine.sharing.has_unwritten = lambda: machine.now < 0.2 + append_seconds
+
+    async def scenario():
+        burst = asyncio.gather(*(machine.work("costly", 0.2) for _ in range(3)))
+        await asyncio.sleep(0.2 + append_seconds)
+        count = len(machine.done)
+        await burst
+        return count
+
+    assert machine.run(scenario) == done
+
+
 def test_a_flood_of_cheap_calls_leaves_costly_ones_their_share():
     machine = Machine()
 
@@ -104,13 +119,13 @@ def test_work_that_has_waited_too_long_is_refused_without_running():
     machine = Machine()
 
     async def scenario():
-        outcomes = await asyncio.gather(*(machine.work("costly", 1) for _ in range(40)), return_exceptions=True)
+        outcomes = await asyncio.gather(*(machine.work("costly", 1) for _ in range(50)), return_exceptions=True)
         await machine.work("later", 1)
         return outcomes
 
     outcomes = machine.run(scenario)
 
-    assert {type(it) for it in outcomes[26:]} == {Overloaded}
+    assert {type(it) for it in outcomes[41:]} == {Overloaded}
     assert machine.done == ["costly"] * outcomes.count(None) + ["later"]
 
 

@@ -71,8 +71,8 @@ def for_each_item(collection: str) -> str:
 
 def decision_table(decision_id: str, inputs: Sequence[str], rules: Sequence[Sequence[str]], settings: str = "") -> str:
     """Return a DMN file with a table whose result is the number of the only matching rule, from 0."""
-    content = [f"<input><inputExpression><text>{name}</text></inputExpression></input>" for name in inputs]
-    content.append('<output name="number"/>')
+    content = [f'<input id="{name}"><inputExpression><text>{name}</text></inputExpression></input>' for name in inputs]
+    content.append('<output id="number" name="number"/>')
     for number, cells in enumerate(rules):
         entries = "".join(f"<inputEntry><text>{escape(cell)}</text></inputEntry>" for cell in cells)
         content.append(f'<rule id="rule{number}">{entries}<outputEntry><text>{number}</text></outputEntry></rule>')

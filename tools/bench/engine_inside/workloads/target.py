@@ -71,7 +71,7 @@ class Target:
         """Return the response's JSON. A refusal counts as a fault, and returns None."""
         status, body = await self.client.send(method, path, b"" if content is None else msgspec.json.encode(content))
         if status >= HTTPStatus.MULTIPLE_CHOICES:
-            self.note_failure(f"{method} /{path} got {status}")
+            self.note_failure(f"{method} /{path} got {status}: {body[:200]!r}")
             return None
         return msgspec.json.decode(body or b"{}")
 
