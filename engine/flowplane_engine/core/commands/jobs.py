@@ -93,7 +93,7 @@ class Jobs:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Job {key} is no task, and has no local variables.")
         else:
             check_room(self._tokens, job.owner, merge(local_variables, variables))
-        may_be_late = self._turns.may_be_behind(job)
+        may_be_late = self._turns.may_be_behind()
         if may_be_late and self._hold_result(job, variables, local_variables):
             return None
         if (settings := job.owner.element.camunda7) and key in self._state.user_tasks:
@@ -166,7 +166,7 @@ class Jobs:
         if job.listener_event:
             reason = f"Job {key} belongs to a listener, which cannot throw an error. Fail the job instead."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
-        if self._turns.may_be_behind(job):
+        if self._turns.may_be_behind():
             self._late.check_error(job)
         check_room(self._tokens, job.owner, variables)
         cause = ThrownError(code[:MAX_CAUSE_LENGTH], message[:MAX_CAUSE_LENGTH])

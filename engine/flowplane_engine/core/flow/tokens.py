@@ -113,6 +113,8 @@ class Tokens:
         self.released_keys: deque[tuple[str, str, int]] = deque()
         # While anything is held, the keys of the waits that have ended or fired.
         self.ended_waits: deque[int] = deque()
+        # The subscription that is getting its only message, and which that message's partition has thus dropped.
+        self.served_key = 0
         self.moments = Moments(state, self.emit)
         # The instances that a runtime instruction terminates before the next step.
         self.ending: list[ElementInstance] = []
@@ -167,7 +169,9 @@ class Tokens:
     def _unsubscribe(self, wait: Wait) -> None:
         if self.state.holds:
             self.ended_waits.append(wait.key)
-        if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
+        if type(wait) is not MessageSubscription or wait.key == self.served_key:
+            return
+        if home := self.state.find_remote_home(wait.correlation_key):
             self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
 
     def write(

@@ -41,6 +41,10 @@ class DueTimes:
             return None
         return first[0]
 
+    def has_before(self, time: int) -> bool:
+        """Return whether anything in memory may be due before a time."""
+        return bool(self._heap) and self._heap[0][0] < time
+
     def _find_on_disk(self, *, with_timers: bool) -> tuple[int, int, int] | None:
         """Return the earliest entry, if that is paged out."""
         if not self._pages.totals.pages:

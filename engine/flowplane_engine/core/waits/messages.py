@@ -392,7 +392,11 @@ class MessageBroker:
         elif not self._catcher.check_room(subscription, delivery.variables):
             self.give_back(delivery)
         elif self._turns.admit(subscription, delivery):
-            self.receive(subscription, delivery.variables, delivery.message_key)
+            self._tokens.served_key = subscription.key if subscription.is_once else 0
+            try:
+                self.receive(subscription, delivery.variables, delivery.message_key)
+            finally:
+                self._tokens.served_key = 0
 
     def pass_on(self, delivery: DeliverMessage) -> None:
         """Give a message whose subscription has ended to the next one of its process here, or else return it."""

@@ -10,6 +10,7 @@ from collections import OrderedDict, defaultdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.race_facts import find_race_facts
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import (
     Arrival,
     ArrivalHeld,
@@ -42,7 +43,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import TellProgress
-    from flowplane_engine.core.tables.instances import ElementInstance, Job
+    from flowplane_engine.core.tables.instances import ElementInstance
 
 _RETRY_MS: Final = 1000
 _CATCH_UP_MS: Final = 60_000
@@ -142,14 +143,12 @@ class Turns:
 
     # The ends of elements ---------------------------------------------------------------------------------------------
 
-    def may_be_behind(self, job: Job) -> bool:
+    def may_be_behind(self) -> bool:
         """Return whether a job's result could overtake a timer, because that is held or has not been looked at."""
         state = self._state
         if state.holds:
             return True
-        if state.format < OUTAGES_FORMAT or not state.outboxes:
-            return False
-        return find_race_facts(job.owner.root.element.process).listens and (state.due.first or state.now) < state.now
+        return state.format >= OUTAGES_FORMAT and bool(state.outboxes) and state.due.has_before(state.now)
 
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and held events that must come before an instance's end."""
@@ -261,7 +260,16 @@ class Turns:
         content = arrival.content
         # Only the partition that has chosen a message for this very subscription has made sure that it is the oldest.
         is_oldest = isinstance(content, DeliverMessage) and content.subscription_key == receiver.key
+        if isinstance(content, DeliverMessage) and self._is_surely_first(content, arrival.time):
+            return False
         return self._must_wait(receiver, find_turn(arrival), is_own_rival=not is_oldest)
+
+    def _is_surely_first(self, delivery: DeliverMessage, time: int) -> bool:
+        """Spare the usual message of this partition the search for its rivals."""
+        state = self._state
+        if time != state.now or state.holds or state.backlogs or self._tokens.new_subscriptions:
+            return False
+        return partition_of_key(delivery.message_key) == state.partition and not state.due.has_before(time + 1)
 
     def begin_moment(self, receiver: Receiver, arrival: Arrival) -> None:
         """Let the next steps of a tree run at the time of an arrival."""

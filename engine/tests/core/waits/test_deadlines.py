@@ -541,3 +541,13 @@ def test_a_message_in_a_lost_partition_holds_no_timer_that_began_after_its_expir
     cluster.run(21)
 
     assert cluster.path.count("pay-late") == 2
+
+
+def test_a_message_in_time_needs_no_request_to_end_its_subscription():
+    cluster, _ = begin(PAY)
+
+    cluster.publish("A", KEY)
+    cluster.carry(HOME, AWAY)
+
+    assert not cluster.leaders[AWAY].state.outboxes[HOME].pending
+    assert (cluster.path[-1], cluster.remote_subscriptions()) == ("process", 0)
