@@ -589,7 +589,8 @@ class Engine:
         check_room(self._tokens, instance, variables)
         check_collections(self.state.open_scopes, instance, variables, is_local=is_local)
         change = user_tasks.propose_variables(self._tokens, instance, variables, is_local=is_local)
-        self._catcher.turns.steps.write_results(instance.root.key)
+        if change is None and (not is_local or instance.is_process_instance):
+            self._catcher.turns.steps.drop_replaced(instance, variables)
         if change is None and is_local:
             self._tokens.write(scope_key, variables, FROM_CLIENT)
         elif change is None:

@@ -83,10 +83,13 @@ def _has_tie(commands, deadlines):
     if any(0 < expiry - start < CLOCK_TOLERANCE_MS / 1000 + TIE_SECONDS for expiry, start in product(expiries, starts)):
         return True
     if commands[0].kind == "postponed":
-        # After such a delay of the first message, the deadline counts from the present.
-        seconds = [command.at for command in commands if command.action == "sent"]
-        if any(0 < sent - deadline < PUNCTUAL_MS / 1000 for sent, deadline in product(seconds, deadlines)):
-            return True
+        # A postponed step that runs within a second counts as the instance's own work, so the next wait begins later.
+        # Its deadline also moves by such a delay of the first message.
+        cause = max(command.at for command in commands if command.action != "sent")
+        for sent in (command for command in commands if command.action == "sent"):
+            is_just_late = any(0 < sent.at - deadline < 2 * PUNCTUAL_MS / 1000 for deadline in deadlines)
+            if is_just_late or 0 < sent.at + sent.seconds - cause < PUNCTUAL_MS / 1000 + TIE_SECONDS:
+                return True
     return any(abs(first - second) < TIE_SECONDS for first, second in pairs)
 
 

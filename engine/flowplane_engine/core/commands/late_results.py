@@ -58,6 +58,8 @@ class LateResults:
         return earlier
 
     def _refuse_if_delayed(self, job: Job, rivals: list[Rival]) -> None:
-        if any(self._tokens.moments.is_late(rival.due or self._state.holds[rival.key].time) for rival in rivals):
+        silences = (peer.silent_since for peer in self._turns.progress.peers.values())
+        has_outage = any(map(self._tokens.moments.is_late, filter(None, silences)))
+        if has_outage and any(rival.key in self._state.holds for rival in rivals):
             reason = f"Job {job.key} must follow an earlier timer or event, which waits for another partition."
             raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Nothing was changed. Try again later.")

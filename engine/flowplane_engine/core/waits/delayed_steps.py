@@ -12,6 +12,8 @@ from flowplane_engine.core.records.events import Moment, Step, StepDelayed, Step
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tables.topics import discard
+from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.languages.variable_types import attach_types, detach_types
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -60,14 +62,21 @@ class DelayedSteps:
         """Return whether these results can be held too."""
         return self._result_bytes + len(results) <= _MAX_RESULT_BYTES // self._state.partitions
 
-    def write_results(self, root_key: int) -> None:
-        """Write a tree's held results now, which would otherwise overwrite what a client is about to set."""
-        for wait in list(self.list_waiting(root_key)):
+    def drop_replaced(self, scope: ElementInstance, variables: bytes) -> None:
+        """Take the names that a client sets now out of the held results, which would overwrite them later."""
+        for wait in list(self.list_waiting(scope.root.key)):
             hold = self._state.holds[wait.key]
-            if hold.step is not None and hold.step.results is not None:
-                self._tokens.complete(wait.owner, hold.step.results)
+            is_shared = wait.owner.process_instance is scope.process_instance and not wait.owner.element.outputs
+            if hold.step is None or hold.step.results is None or not is_shared:
+                continue
+            plain, types = detach_types(hold.step.results)
+            replaced = split(variables)
+            held = split(plain)
+            kept = {name: value for name, value in held.items() if name not in replaced}
+            if len(kept) < len(held):
+                results = join(kept) if types is None else attach_types(join(kept), types)
                 self.forget(hold.step)
-                self._hold(replace(hold.step, moment=replace(hold.step.moment, time=hold.due), results=None))
+                self._hold(replace(hold.step, moment=replace(hold.step.moment, time=hold.due), results=results))
 
     def resume(self, wait: Wait) -> bytes | None:
         """Continue at the moment of a step or check if that is late, and return its `results`."""
@@ -75,7 +84,12 @@ class DelayedSteps:
         moments = self._tokens.moments
         root = wait.owner.root
         if (hold := state.holds.get(wait.key)) is not None and hold.step is not None:
-            moments[root.key] = replace(hold.step.moment, time=hold.due)
+            time = hold.due
+            if wait.due and not moments.is_late(wait.due):
+                # The tree's own work takes time without any outage too, so only its delay is carried on.
+                postponed_at = wait.due - self._tokens.budgets.memory_limits.pause_ms
+                time = min(time + state.now - postponed_at, state.now)
+            moments[root.key] = replace(hold.step.moment, time=time)
             return hold.step.results
         # The outage may have begun only after the step was postponed.
         is_delayed = state.outboxes and moments.is_late(wait.due) and wait.due > state.pauses_changed_at
@@ -89,10 +103,11 @@ class DelayedSteps:
         self._tokens.on_rollback(self._index, step)
 
     def is_catching_up(self, root_key: int, time: int) -> bool:
-        """Return whether a tree has a step from before a time that will run soon."""
+        """Return whether a tree has a late step from before a time that will run soon."""
         for step in self._list_steps(root_key):
             if step.due and not self._state.is_held(step.owner):
-                return self._state.holds[step.key].due < time
+                its_time = self._state.holds[step.key].due
+                return its_time < time and self._tokens.moments.is_late(its_time)
         return False
 
     def list_waiting(self, root_key: int) -> Iterator[PostponedStep]:

@@ -33,6 +33,7 @@ from flowplane_engine.core.waits.rivals import (
     Receiver,
     Rival,
     competes_with_end,
+    is_disruptive,
     list_rivals,
     list_rivals_of_end,
     shares_key,
@@ -166,7 +167,7 @@ class Turns:
 
     def admit_end(self, instance: ElementInstance) -> bool:
         """Return whether an instance ends now. Its last step is held otherwise."""
-        if any(type(wait) is PostponedStep and not wait.due for wait in instance.waits):
+        if _is_ending(instance):
             return False
         if not self.list_earlier(instance):
             return True
@@ -184,6 +185,7 @@ class Turns:
         rivals = [rival for rival in list_rivals_of_end(step.owner) if 0 < self._find_time(rival) < hold.due]
         if not rivals:
             return True
+        self.ready.update((rival.key, None) for rival in rivals if _is_last_reminder(rival))
         last = max(rivals, key=self._find_time)
         self._blocked[last.key][step.key] = None
         if last.key in state.holds:
@@ -309,7 +311,7 @@ class Turns:
         blockers = self._find_earlier(wait, turn, rivals)
         if has_steps:
             blockers = blockers or self._find_earlier_step(wait, turn[0])
-        if not self._is_released(wait):
+        if not self._is_released(wait) and not (has_steps and _is_last_reminder(wait)):
             blockers = blockers or self._find_unheard(wait, turn[0], rivals)
         if not blockers or not self._can_hold():
             return False
@@ -470,6 +472,16 @@ class Turns:
         self.ready.update(self.woken)
         self.woken.clear()
         self.progress.ask_wanted()
+
+
+def _is_ending(instance: ElementInstance) -> bool:
+    return any(type(wait) is PostponedStep and not wait.due for wait in instance.waits)
+
+
+def _is_last_reminder(wait: Rival) -> bool:
+    """Return whether a timer decides nothing, and only holds up finished work, which could then miss a deadline."""
+    is_reminder = isinstance(wait, Timer) and not wait.element.is_interrupting
+    return is_reminder and _is_ending(wait.owner) and not is_disruptive(wait)
 
 
 def _is_among(arrival: Arrival, message_keys: set[int]) -> bool:

@@ -83,7 +83,9 @@ class LossWatch:
     @property
     def is_trusted(self) -> bool:
         """Whether this cell may exchange requests and states. An older copy must leave no trace in the other cells."""
-        return not self._is_suspect and self._node.data_check is DataCheck.PASSED
+        # No check runs while a replica is loaded again, which must not cut off the other partitions.
+        is_suspect = self._is_suspect and self._node.has_read_logs
+        return not is_suspect and self._node.data_check is DataCheck.PASSED
 
     async def report_loss(self, partition: int) -> None:
         """Stop, because another cell knows requests that a leader's state lacks.

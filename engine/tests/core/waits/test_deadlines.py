@@ -437,6 +437,7 @@ _WORK = b.service_task("work")
 _STOP = [b.boundary("stop", "work", A)]
 _ALL = b.subprocess("all", b.start("s"), _WORK, _STOP)
 _LAST_DEADLINE = [b.boundary("last", "work", b.timer("PT50S"))]
+_DECIDING = [b.boundary("remind", "work", DEADLINE, interrupting=False), *_CHECK]
 LATE_RESULTS = {
     "a deadline of the scope": model(*limit(_ALL)),
     "a reminder of the scope": model(*limit(_ALL, interrupting=False)),
@@ -473,7 +474,9 @@ def test_a_result_has_the_same_effect_while_a_timer_waits(name):
 
 
 def test_a_held_result_goes_before_a_later_deadline_that_is_released():
-    cluster, job_key = take_late_job(LATE_RESULTS["between a reminder and a deadline"], {HOME})
+    cluster, job_key = take_late_job(
+        model(_WORK, _STOP, _LAST_DEADLINE, _DECIDING, ["check", b.flow("no"), b.end()]), {HOME}
+    )
     cluster.do(AWAY, "complete_job", job_key)
     cluster.run(60)
     holds = cluster.leaders[AWAY].state.holds
@@ -481,7 +484,7 @@ def test_a_held_result_goes_before_a_later_deadline_that_is_released():
     cluster.do(AWAY, "release_timer", max(holds, key=lambda key: holds[key].due))
     cluster.run(2)
 
-    assert cluster.path == ["start", "work-deadline", "work-late", "work", "process"]
+    assert cluster.path == ["start", "remind", "check", "end", "work", "process"]
 
 
 @pytest.mark.parametrize(("name", "reason"), [("a deadline of the scope", "missed"), ("reminders", "Try again")])
@@ -503,17 +506,17 @@ def test_a_job_whose_result_has_missed_its_deadline_is_not_handed_out_again():
     assert cluster.jobs("work") == []
 
 
-@pytest.mark.parametrize("name", ["reminders", "a condition"])
-def test_a_result_that_waits_overwrites_no_later_value(name):
-    cluster, job_key = take_late_job(LATE_RESULTS[name], {HOME})
+def test_a_result_that_waits_neither_overwrites_a_later_value_nor_gets_ahead_by_it():
+    cluster, job_key = take_late_job(LATE_RESULTS["a condition"], {HOME})
     key = cluster.leaders[AWAY].state.waits[job_key].owner.root.key
-    cluster.do(AWAY, "complete_job", job_key, b'{"x":"old","y":1}')
+    cluster.do(AWAY, "complete_job", job_key, b'{"x":"old","paid":true}')
     cluster.do(AWAY, "set_variables", key, b'{"x":"new"}')
 
     cluster.recover()
 
     (finished,) = cluster.leaders[AWAY].take_finished()
-    assert json.loads(finished.variables) == {"id": KEY, "x": "new", "y": 1}
+    assert json.loads(finished.variables) == {"id": KEY, "x": "new", "paid": True}
+    assert "shipped" not in cluster.path
 
 
 def test_a_pause_does_not_let_a_result_overtake_the_timer_that_it_waits_for():
@@ -551,3 +554,43 @@ def test_a_message_in_time_needs_no_request_to_end_its_subscription():
 
     assert not cluster.leaders[AWAY].state.outboxes[HOME].pending
     assert (cluster.path[-1], cluster.remote_subscriptions()) == ("process", 0)
+
+
+def test_reminders_that_wait_do_not_hold_up_the_work_after_a_result():
+    cluster, job_key = take_late_job(LATE_RESULTS["reminders"], {HOME})
+
+    cluster.do(AWAY, "complete_job", job_key)
+    cluster.run()
+
+    assert cluster.path == ["start", "remind", "remind", "remind", "work", "process"]
+
+
+def test_an_error_is_accepted_while_a_reminder_is_only_behind():
+    cluster, job_key = take_late_job(LATE_RESULTS["reminders"], {AWAY})
+
+    cluster.do(AWAY, "throw_error", job_key, "declined")
+
+    assert cluster.leaders[AWAY].state.waits[job_key].is_blocked
+
+
+_LONG_WORK = b.task("many", content=b.loop("=for i in 1..200 return i", sequential=True))
+
+
+@pytest.mark.parametrize(
+    "rest", [[b.boundary("t", "many", b.timer("PT2S"))], b.catch("t", b.timer("PT5S"))], ids=["deadline", "pause"]
+)
+def test_long_work_of_an_instance_is_no_outage(monkeypatch, rest):
+    monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 10)
+
+    def count_ticks(partitions):
+        cluster = Outages(model(b.catch("a", A), _LONG_WORK, rest), partitions=partitions)
+        cluster.start(1, {"id": KEY})
+        cluster.publish("A", KEY)
+        for tick in range(200):
+            cluster.now += 100
+            cluster.do(1, "process_due")
+            if "t" in cluster.path:
+                return tick
+        pytest.fail("The timer has not fired.")
+
+    assert count_ticks(3) == count_ticks(1)
