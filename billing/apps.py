@@ -6,10 +6,12 @@ class BillingConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows nothing of billing, write billing's mails."""
+        from billing.selectors.arrears import refuse_transfer_of_debt  # noqa: PLC0415
         from billing.services import budget_evaluation, terms_of_service  # noqa: PLC0415
         from billing.services.collecting import payment_mails  # noqa: PLC0415
         from billing.services.invoicing import hold_mails, invoice_mails  # noqa: PLC0415
         from billing.services.prices import price_mails  # noqa: PLC0415
+        from tenants.services.organizations import transfer_requested  # noqa: PLC0415
 
         budget_evaluation.register_topics()
         hold_mails.register_topics()
@@ -17,3 +19,4 @@ class BillingConfig(AppConfig):
         payment_mails.register_topics()
         price_mails.register_topics()
         terms_of_service.follow_new_organizations()
+        transfer_requested.connect(refuse_transfer_of_debt)

@@ -136,7 +136,7 @@ class NameTaken(Conflict):
 
 
 # The reason of a suspension or closure for debt, which payment lifts. No operator can give this one.
-DEBT_REASON = "An invoice has stayed unpaid after several reminders."
+DEBT_REASON = "Its charges have stayed unpaid after several reminders."
 
 
 class OrganizationSuspended(NotPermitted):
@@ -148,7 +148,7 @@ class OrganizationSuspended(NotPermitted):
     def because(cls, reason: str) -> OrganizationSuspended:
         """Return the error with its reason, and with who can lift the suspension."""
         if reason == DEBT_REASON:
-            return cls(f"This organization is suspended. {reason} Paying on the page “Payment” lifts that.")
+            return cls(f"This organization is suspended. {reason} The page “Payment” says what lifts that.")
         return cls(f"An operator has suspended this organization, and only an operator can lift that. Reason: {reason}")
 
 

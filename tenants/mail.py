@@ -51,11 +51,14 @@ _CLIENT_REJECTED_CODES = frozenset({421, 454, 530, 534, 535, 538})
 # These replies use the same codes as a rejected mailbox, so only the text distinguishes them.
 _CLIENT_REJECTED_REPLY = re.compile(
     rb"relay(ing)? (access )?(denied|not permitted)|unable to relay|(sender address|client host) rejected"
-    rb"|not verified|verified sender|send ?as ?denied",
+    rb"|not verified|verified sender|send ?as ?denied|sender verif|sending (quota|limit)|auth\w* (is )?required"
+    rb"|^\s*5\.(1\.[78]|4\.5)\b",
     re.I,
 )
 # RFC 3463's codes for a refusal by the mail system or by its policy, as opposed to the address or the mailbox.
 _GENERAL_REFUSAL = re.compile(rb"\s*(5\.7|[45]\.3)\.\d")
+# Any other permanent refusal may be about our own account, in words that we do not know.
+_MAILBOX_REFUSAL = re.compile(rb"^\s*5\.[12]\.\d|no such|unknown|mailbox|recipient|not found|unroute?able", re.I)
 _FIRST_PERMANENT_CODE = 500
 
 
@@ -261,7 +264,7 @@ def _classify(error: OSError) -> tuple[DeliveryResult, int | None]:
         ((code, reply),) = error.recipients.values()
         if code in _CLIENT_REJECTED_CODES or _CLIENT_REJECTED_REPLY.search(reply):
             return DeliveryResult.SERVER_UNAVAILABLE, code
-        if _GENERAL_REFUSAL.match(reply):
+        if _GENERAL_REFUSAL.match(reply) or (code >= _FIRST_PERMANENT_CODE and not _MAILBOX_REFUSAL.search(reply)):
             return _classify_general(code), code
         return DeliveryResult.REFUSED if code >= _FIRST_PERMANENT_CODE else DeliveryResult.DEFERRED, code
     if isinstance(error, SMTPDataError) and error.smtp_code not in _CLIENT_REJECTED_CODES:

@@ -168,7 +168,8 @@ class ReceivableAdmin(OperatorAdmin):
             title="Write off",
             explanation=(
                 f"The balance of {self.outstanding(row)} is given up. The invoice and its tax "
-                "stay as they are. If the invoice was wrong, issue a credit note instead."
+                "stay as they are. If the invoice was wrong, issue a credit note instead. An organization that is "
+                "suspended for its debt is still closed, unless you also lift that suspension."
             ),
             success="The balance was written off.",
             form_class=WriteOffForm,

@@ -16,6 +16,7 @@ from billing.providers import has_provider
 from billing.selectors.balances import query_unpaid
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.service import find_rules
+from common.errors import Conflict
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +64,22 @@ def load_arrears_notice(organization_id: UUID) -> ArrearsNotice | None:
         bars_all_costs=rules is not None,
         leads_to_suspension=bool(rules and rules.suspends_debtors),
     )
+
+
+def is_in_arrears(organization_id: UUID) -> bool:
+    """Return whether the organization has let a deadline pass."""
+    notice = load_arrears_notice(organization_id)
+    return notice is not None and notice.is_restricted
+
+
+def refuse_transfer_of_debt(organization_id: UUID, **_: Any) -> None:
+    """Raise `Conflict` if a new owner, who is not asked, would answer for a debt under the service rules."""
+    notice = load_arrears_notice(organization_id)
+    if notice and notice.bars_all_costs:
+        raise Conflict(
+            "An invoice is overdue or waits for billing details, and that would restrict the new owner’s other "
+            "organizations. Settle it first, on the page “Invoices”."
+        )
 
 
 def query_debtors() -> QuerySet[Any]:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from uuid import UUID
 
-from django.db.models import Count, Exists, OuterRef, QuerySet
+from django.db.models import Count, QuerySet
 
 from billing.entitlements import Capacity
 from billing.enums import Meter
@@ -100,15 +100,16 @@ def estimate_change(row: Cluster, before: Footprint | None, after: Footprint | N
 
 def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
     """Return each cluster's footprint. One that will resume without anybody's request counts as running."""
-    is_asleep = Exists(SleepState.objects.filter(cluster=OuterRef("pk"), reason__in=TEMPORARY_REASONS))
+    states = SleepState.objects.for_organization(organization_id).filter(reason__in=TEMPORARY_REASONS)
+    asleep = set(states.values_list("cluster", flat=True))
     rows = Cluster.objects.for_organization(organization_id).counted().select_related("size")
     return {
         row.pk: Footprint(
             row.size_id,
             row.size.total_disk_mib,
-            is_running=row.lifecycle == Lifecycle.RUNNING or row.resumes_when_lifted or row.is_asleep,
+            is_running=row.lifecycle == Lifecycle.RUNNING or row.resumes_when_lifted or row.pk in asleep,
         )
-        for row in rows.annotate(is_asleep=is_asleep)
+        for row in rows
     }
 
 

@@ -105,8 +105,10 @@ def find_overruled_at(cluster: Cluster) -> datetime | None:
 
 def runs_for_last_backup(cluster: Cluster) -> bool:
     """Return whether the cluster was started only for the backup before its deletion."""
+    if cluster.lifecycle != Lifecycle.RUNNING:
+        return False
     latest = cluster.operations.filter(changes__has_key="lifecycle").order_by("spec_generation", "created_at").last()
-    return cluster.lifecycle == Lifecycle.RUNNING and latest is not None and LAST_BACKUP in latest.changes
+    return latest is not None and LAST_BACKUP in latest.changes
 
 
 def list_development_clusters(actor: Actor) -> list[Cluster]:

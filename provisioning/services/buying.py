@@ -14,11 +14,15 @@ from django.db.models.functions import Now
 from billing.entitlements import count_free_organizations, plan_of
 from billing.enums import PlanRequirement
 from billing.errors import CardRequired, LimitReached, TermsNotAccepted
-from billing.models import LimitException, PastSubscription, Plan, PriceBook, ServiceRules, TermsAcceptance
+from billing.models import Invoice, LimitException, PastSubscription, Plan, PriceBook, ServiceRules, TermsAcceptance
 from billing.plans import FREE, LIMITS, PlanTerms
 from billing.pricing.changes import NO_PRICES, PriceChange
+from billing.pricing.periods import Period
+from billing.providers import is_worth_collecting
 from billing.selectors import service
 from billing.selectors.accounts import load_currencies
+from billing.selectors.balances import query_unpaid
+from billing.selectors.months import load_months
 from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.service import PricedPlan
 from billing.services.accounts import check_plan
@@ -172,7 +176,7 @@ def find_refusal(*, actor: Actor, plan: str) -> str:
 
 @transaction.atomic
 def remove_card(*, actor: Actor) -> None:
-    """Remove the card. What is already owed stays owed. Raises `CardRequired`, `Conflict`, `NotPermitted`."""
+    """Remove the card, unless the plan still requires it. Raises `CardRequired`, `Conflict`, `NotPermitted`."""
     actor.require(Permission.BILLING_WRITE)
     key = lock_organization(actor.organization).pk
     withdraw_card(actor=actor)
@@ -183,6 +187,22 @@ def remove_card(*, actor: Actor) -> None:
             f"The plan {plan.name} requires a card while anything has a price. Replace the card, or first delete the "
             "clusters that cost money and choose a plan without a fee on the page “Plan”."
         )
+    if is_required and _has_unpaid_charges(key):
+        raise CardRequired(
+            "The card has yet to pay for what you have used. You can replace it now, and remove it once the invoice "
+            "for that is paid, early in the next month."
+        )
+
+
+def _has_unpaid_charges(organization_id: UUID) -> bool:
+    now = database_now()
+    amounts = list(query_unpaid().filter(organization=organization_id).values_list("balance", "currency"))
+    amounts += Invoice.objects.for_organization(organization_id).filter(number="").values_list("net", "currency")
+    for period in (Period.at(now), Period.at(now).previous):
+        month = load_months([organization_id], period, now=now)[organization_id]
+        if month.invoice is None:
+            amounts.append((month.net, month.currency))
+    return any(is_worth_collecting(amount, currency) for amount, currency in amounts)
 
 
 def _require_freedom_to_leave(organization_id: UUID, present: Plan, rules: ServiceRules) -> None:

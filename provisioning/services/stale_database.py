@@ -14,12 +14,12 @@ from django.db.models.functions import Cast, Extract, Greatest, Now
 from billing.services.invoicing.numbers import hold_numbers
 from provisioning.domain.enums import OPEN_STATES, OperationKind, PauseReason, StepKind
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Installation, Move, Orphan, Region, SanctionCase
+from provisioning.models import CaseStage, Cluster, Installation, Move, Orphan, Region, SanctionCase
 from provisioning.services.operations import open_operation, supersede_operations
 from tenants import audit
 from tenants import selectors as tenancy_read
 from tenants.actor import SYSTEM, Actor
-from tenants.models import Login
+from tenants.models import Closure, ClosureState, Login
 from tenants.services import closures
 
 logger = logging.getLogger(__name__)
@@ -180,6 +180,10 @@ def acknowledge(*, actor: Actor) -> None:
     """Clear the stale flag so that deletions resume. Clusters that differ from their desired state stay paused."""
     row = Installation.objects.select_for_update().get(pk=1)
     if row.stale_since:
+        for_debt = Closure.objects.filter(state=ClosureState.SCHEDULED, is_by_operator=True, requester_id="")
+        for_debt.update(due_at=None, expected_at=None)
+        closed = SanctionCase.objects.filter(stage=CaseStage.CLOSED, organization__in=for_debt.values("organization"))
+        closed.update(stage=CaseStage.CLOSING)
         closures.restart_windows()
         # The database may lack a bank transfer or a hold, so each case repeats its notice and its time.
         SanctionCase.objects.exclude(due_at=None).update(notice_key="", noticed_at=None, due_at=Now())

@@ -91,7 +91,8 @@ def account_refusal(user: User, *, is_by_operator: bool) -> str:
 def restart_windows() -> None:
     """Give each scheduled closure a whole window again, because a restored database may lack its undoing."""
     until = Now() + undo_window()
-    scheduled = Closure.objects.filter(state=ClosureState.SCHEDULED)
+    # A closure without a due time waits for its case, which repeats its own notice.
+    scheduled = Closure.objects.filter(state=ClosureState.SCHEDULED).exclude(due_at=None)
     scheduled.update(undo_until=until, due_at=until, expected_at=until)
     for closure in scheduled:
         announce(closure)

@@ -25,6 +25,8 @@ from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
 # For higher layers. It is sent with the `actor` and the `organization`, in its scope, once it has its owner.
 organization_created = Signal()
+# Sent with the `organization_id` before its owner hands it over. A receiver refuses that by raising.
+transfer_requested = Signal()
 
 
 @transaction.atomic
@@ -135,6 +137,7 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID, count_free: CountFr
         raise NotPermitted("Only the owner can transfer ownership, and you are no longer the owner.")
     if new_owner.pk == owner.pk:
         raise InvalidMember("This member is already the owner.", field="member_id")
+    transfer_requested.send(Organization, organization_id=actor.organization)
     # Demote first: the database never allows two owners, but allows none until the transaction commits.
     _set_role(actor, owner, Role.ADMIN)
     with within_ownership_limit(actor, new_owner.user_id, count_free):

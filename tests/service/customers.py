@@ -3,14 +3,17 @@
 from datetime import date
 
 import pytest
+from django.core import mail
 
 from billing.enums import DisputeStatus, PaymentOutcome
-from billing.errors import CardRequired
+from billing.errors import CardRequired, InArrears
 from billing.selectors.balances import query_unpaid
+from billing.services.accounts import change_details
 from provisioning.domain.spec import ObservedActivity
 from provisioning.services import buying
+from tests.billing.invoice_rows import ADDRESS
 from tests.service.ledger import Ledger, bounds_of
-from tests.service.market import DAY, START, MailServer, actor_of, subjects_for
+from tests.service.market import DAY, START, MailServer, actor_of
 
 MONTHS = [date(START.year, number, 1) for number in range(1, 13)]
 # From the manual: the review, the term of payment, the grace, and two notices.
@@ -23,6 +26,7 @@ class Customer:
     """Has a small cluster and a card that pays."""
 
     size = "small"
+    notice_days = 7
 
     def __init__(self, market, random, number, turn_days):
         self.market, self.random = market, random
@@ -32,7 +36,7 @@ class Customer:
         self.used_at = market.now
         # When its behaviour changes, if it does.
         self.turns_at = market.now + random.randint(0, turn_days) * DAY
-        self.run = None
+        self.run = self.stopped_at = None
         self.stops = 0
         self.is_reachable = True
         self.prepare()
@@ -63,6 +67,15 @@ class Customer:
         old = [it for it in MONTHS if bounds_of(it)[1] + LEAST_TIME_TO_PAY <= self.market.now]
         return any(self.owes(month) >= STRIPE_MINIMUM for month in old)
 
+    def require_notice(self, words, days):
+        times = [it.tried_at for it in mail.outbox if it.to == [self.person.user.email] and words in it.subject]
+        is_in_time = any(at + days * DAY <= self.market.now for at in times)
+        assert is_in_time or not self.is_reachable, f"{self} had no {days} days' notice that it {words}."
+
+    def start_instances(self, number):
+        self.market.start_instances(self.cluster, number)
+        self.ledger.starts.append((self.market.now, number))
+
     def watch(self):
         """Note in the ledger whether the region runs the engine. No customer stops one itself."""
         runs = self.market.runs(self.cluster)
@@ -70,11 +83,25 @@ class Customer:
             self.run = self.ledger.open(self.size, self.market.now)
         elif self.run and not runs:
             assert self.may_be_stopped(), f"{self} was stopped in good standing on {self.market.now}."
-            warnings = [it for it in subjects_for(self.person) if "will be suspended" in it]
-            assert len(warnings) >= 2 or not self.is_reachable, f"{self} was stopped without notice."
+            self.require_notice("will be suspended", 2 * self.notice_days)
+            self.stopped_at = self.stopped_at or self.market.now
             self.run.until = self.market.now
             self.run = None
             self.stops += 1
+
+
+class SteadyPayer(Customer):
+    """Has a second cluster, and starts instances from its second day on."""
+
+    def prepare(self):
+        super().prepare()
+        self.market.create(self.person, "micro", "tests")
+        self.ledger.open("micro", self.market.now)
+        self.ledger.open("disk", self.market.now)
+
+    def act(self):
+        if self.market.now > self.used_at + DAY and self.random.random() < 0.2:
+            self.start_instances(self.random.randint(1, 40_000))
 
 
 class PlanChanger(Customer):
@@ -106,6 +133,27 @@ class LatePayer(NonPayer):
         self.market.tick(30)
         assert self.run, f"{self} has paid, and is still stopped."
         self.patience_days = self.random.randint(1, 45)
+
+
+class Returner(NonPayer):
+    """Tries its luck in a second organization, and pays only when its cluster is gone."""
+
+    def prepare(self):
+        super().prepare()
+        self.second = self.market.sign_up("Second", self.person.user)
+        self.market.add_card(self.second)
+
+    def act(self):
+        bank = self.market.bank
+        if self.disk.until < self.market.now and self.key in bank.without_funds and not bank.is_down:
+            with pytest.raises(InArrears):
+                self.market.create(self.second)
+            self.market.add_card(self.person)
+            self.market.tick(30)
+            backup = self.cluster.backups.get(state="completed")
+            self.cluster = self.market.create(self.person, from_backup=backup.pk)
+            self.disk = self.ledger.open("disk", self.market.now)
+            self.watch()
 
 
 class Vanisher(Customer):
@@ -159,4 +207,21 @@ class FreeLeaver(FreeUser):
             super().act()
 
 
-KINDS = (PlanChanger, NonPayer, LatePayer, FreeLeaver, Disputer, Vanisher, FreeUser, Customer)
+class FreeRider(Customer):
+    """Has no card, and starts far more instances than are free."""
+
+    size = "micro"
+    notice_days = 1
+
+    def prepare(self):
+        change_details(actor=self.person.actor, details=ADDRESS)
+
+    def act(self):
+        if self.run:
+            self.start_instances(300_000)
+
+    def may_be_stopped(self):
+        return any(self.owes(month) >= STRIPE_MINIMUM for month in MONTHS)
+
+
+KINDS = (PlanChanger, NonPayer, LatePayer, FreeLeaver, Disputer, Vanisher, FreeUser, SteadyPayer, Returner, FreeRider)

@@ -12,6 +12,8 @@ FEES = {"free": 0, "team": 2900}
 # Cents for an hour. Each cluster has a disk of 1 GiB.
 HOURLY = {"micro": 4, "small": 7, "disk": Fraction(10, 730)}
 INCLUDED_HOURS = {("free", "micro"): 744, ("free", "disk"): 744}
+INSTANCE = Fraction(5, 1000)
+INCLUDED_INSTANCES = {"free": 10_000, "team": 0}
 VAT = Fraction(19, 100)
 
 
@@ -41,6 +43,8 @@ class Ledger:
 
     plans: list
     spans: list = field(default_factory=list)
+    # The time and the number of each batch of started instances.
+    starts: list = field(default_factory=list)
     closed_at: datetime = NEVER
 
     def open(self, item, since):
@@ -59,6 +63,9 @@ class Ledger:
                 included = max(0, INCLUDED_HOURS.get((plan, item), 0) * 3600 - earlier[item])
                 lines.append(Fraction(max(0, used - included), 3600) * price)
                 earlier[item] += used
+            started = sum(number for at, number in self.starts if since <= at < until)
+            lines.append(max(0, started - max(0, INCLUDED_INSTANCES[plan] - earlier["instances"])) * INSTANCE)
+            earlier["instances"] += started
         return sum(map(to_cents, lines))
 
     def total(self, month):

@@ -1,5 +1,6 @@
 """An installation that sells to the public: its real services, with simulated time, region and mail server."""
 
+from collections import Counter, defaultdict
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from smtplib import SMTPRecipientsRefused
@@ -13,9 +14,11 @@ from django.http import HttpRequest
 from billing.entitlements import count_free_organizations
 from billing.enums import Meter
 from billing.models import Plan, ServiceRules
+from billing.pricing.counts import Reading
 from billing.services import accounts, terms_of_service
 from billing.services.collecting import cards, checkouts, collection
 from billing.services.invoicing import invoices
+from billing.services.usage.readings import record_reading
 from provisioning import reconciler, services
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.domain.spec import ObservedActivity
@@ -29,6 +32,7 @@ from tenants import mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind
 from tenants.auth import actor_for
+from tenants.db_time import database_now
 from tenants.models import Membership
 from tenants.roles import OperatorRole
 from tests.billing.invoice_rows import ADDRESS, make_taxing_seller
@@ -56,6 +60,7 @@ def publish_offer():
             (Meter.RUNNING_TIME, "small", 0, 7, 1),
             (Meter.RUNNING_TIME, "", 0, 11, 1),
             (Meter.STORAGE, "", included, 10, 730),
+            (Meter.INSTANCES, "", 10_000 if included else 0, 5, 1000),
             (Meter.BACKUP_STORAGE, "", included, 2, 730),
         )
         make_price_book(plan, prices, monthly_fee=fee)
@@ -81,6 +86,7 @@ class MailServer(locmem.EmailBackend):
 
     def send_messages(self, messages):
         (address,) = messages[0].to
+        messages[0].tried_at = database_now()
         if self.is_down:
             raise ConnectionRefusedError
         if address in self.replies:
@@ -104,6 +110,7 @@ class Market:
     def __init__(self, region, bank):
         self.region, self.bank = region, bank
         self.activity = {}
+        self.started = defaultdict(Counter)
         # Called whenever engines may have started or stopped.
         self.on_change = lambda: None
         region.read_usage = self._read_usage
@@ -137,8 +144,8 @@ class Market:
         self.bank.enter_card(cards.start_card_setup(actor=actor, return_url="https://flowplane.example/"))
         self.collect()
 
-    def create(self, person, size="small", name="orders"):
-        request = cluster_request(size=size, name=name)
+    def create(self, person, size="small", name="orders", **more):
+        request = cluster_request(size=size, name=name, **more)
         cluster = services.create_cluster(actor=actor_of(person), request=request).cluster
         self.reconcile()
         return cluster
@@ -148,6 +155,12 @@ class Market:
         url = checkouts.start_checkout(actor=actor_of(person), number="", return_url="https://flowplane.example/")
         self.collect()
         self.bank.pay_checkout(url)
+
+    def start_instances(self, cluster, number):
+        counts = self.started[cluster.pk]
+        counts[int(self.now.timestamp()) // 3600] += number
+        self.activity[cluster.pk] = ObservedActivity(False, counts.total())
+        record_reading(resource_id=cluster.pk, reading=Reading(0, counts, {}), read_at=self.now, is_before_stop=False)
 
     def runs(self, cluster):
         found = self.region.clusters.get(cluster.pk)
@@ -174,8 +187,8 @@ class Market:
         self.skip(timedelta(seconds=seconds))
         mail.deliver_overdue(1000)
         self.collect()
+        cases.review_debts()
         if cases.has_work():
-            cases.review_debts()
             cases.advance_due()
         self.reconcile()
 
@@ -185,6 +198,7 @@ class Market:
         invoices.run_invoices(now=self.now)
         review_receivables()
         cases.review_clusters()
+        cases.review_uncovered()
         for _ in range(10):
             self.tick(600)
             is_blocked = MailServer.is_down or (self.bank and self.bank.is_down)

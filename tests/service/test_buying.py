@@ -7,7 +7,7 @@ from django.urls import reverse
 
 from billing.entitlements import plan_of
 from billing.errors import CardRequired, TermsNotAccepted
-from billing.models import Invoice, Payer, Plan, ServiceRules, Subscription, TermsAcceptance
+from billing.models import Payer, Plan, ServiceRules, Subscription, TermsAcceptance
 from billing.pricing.hours import WeeklyHours
 from provisioning import services
 from provisioning.services import buying
@@ -204,14 +204,15 @@ def test_a_card_can_be_removed_once_nothing_needs_it(market, payer, api):
     assert api(payer).delete("/api/v1/billing/card").json()["code"] == "card_required"
     market.pass_days(2)
     services.request_deletion(actor=payer.actor, cluster_id=cluster.pk)
+    for days in (30, 4):
+        assert "has yet to pay" in api(payer).delete("/api/v1/billing/card").json()["detail"]
+        market.pass_days(days)
 
     assert api(payer).delete("/api/v1/billing/card").status_code == 204
 
     assert not Payer.objects.get().has_card
-    market.pass_days(30)
-    market.pass_days(4)
-    assert Invoice.objects.get().is_final
-    assert (market.bank.cards, market.bank.customer_of) == ({}, {})
+    market.tick()
+    assert market.bank.cards == {}
 
 
 def test_the_operator_site_warns_of_open_sign_up_until_all_steps_are_done(market, site):

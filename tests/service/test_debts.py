@@ -3,10 +3,12 @@
 import pytest
 from django.db.models.functions import Now
 
-from billing.models import BillingAccount, Invoice, Payer, ServiceRules
+from billing.models import BillingAccount, Invoice, NumberSeries, Payer, ServiceRules
 from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.balances import query_unpaid
 from billing.services.collecting.arrears import grant_time
+from billing.services.collecting.cards import start_card_setup
+from billing.services.collecting.payments import write_off
 from provisioning import services
 from provisioning.admin import revenue
 from provisioning.models import Backup, Installation, SanctionCase
@@ -153,6 +155,7 @@ def test_an_operators_suspension_keeps_the_data_and_its_end_forgives_no_debt(mar
 @slow
 def test_payment_undoes_the_closure_and_the_backup_restores(market, ada, orders, api):
     market.run_until(ada, "closing")
+    assert Closure.objects.get().due_at is None
 
     pay_by_new_card(market, ada)
 
@@ -211,10 +214,14 @@ def test_nothing_happens_while_the_provider_is_down(market, ada, orders):
 
     assert market.runs(orders)
     assert "payment provider" in OPERATOR_ALERTS["cases"].select(SanctionCase.objects).get().waits_for
+    market.bank.is_down = False
+    market.pass_days(1)
+    assert SanctionCase.objects.get().next_step_at > market.now + 6 * DAY
+    assert market.runs(orders)
 
 
 @slow
-@pytest.mark.parametrize("reply", [None, (451, b"Try later"), (550, b"5.7.1 Not allowed")])
+@pytest.mark.parametrize("reply", [None, (451, b"Try later"), (550, b"Sender verify failed"), (550, b"Account paused")])
 def test_an_outage_of_our_mail_stops_the_clock(market, ada, orders, mail_server, reply):
     market.run_until(ada, "announced")
     mail_server.is_down = reply is None
@@ -314,3 +321,78 @@ def test_a_held_draft_that_is_too_small_to_charge_is_no_debt(market):
 
     assert Invoice.objects.get().waits_for_buyer
     assert load_arrears_notice(person.organization.pk) is None
+
+
+@slow
+@pytest.mark.parametrize("is_held_first", [False, True])
+def test_payment_or_a_hold_undoes_a_deletion_in_its_window(market, ada, orders, is_held_first):
+    market.run_until(ada, "deleted")
+    if is_held_first:
+        operate("hold-case", ada.organization)
+        market.pass_days(5)
+
+    pay_by_new_card(market, ada)
+
+    assert market.runs(orders)
+
+
+@slow
+def test_a_write_off_restarts_no_debtor(market, ada, orders):
+    market.run_until(ada, "suspended")
+
+    for invoice in query_unpaid():
+        write_off(actor=OPERATOR, invoice_id=invoice.pk, reason="Gone")
+    market.tick()
+
+    assert not market.runs(orders)
+
+
+@slow
+def test_a_debt_cannot_be_handed_to_a_bystander(market, ada, api):
+    body = {"member_id": make_person(ada.organization).membership.pk}
+    market.run_until(ada, "announced")
+
+    assert api(ada).post("/api/v1/organizations/current/transfer", body, format="json").status_code == 409
+
+
+@slow
+def test_given_details_count_while_no_invoice_can_become_final(market, ada, orders):
+    BillingAccount.objects.update(street="")
+    market.run_until(ada, "suspended")
+    NumberSeries.objects.update_or_create(kind="invoice", defaults={"is_held": True})
+
+    BillingAccount.objects.update(street="Kai 2")
+    market.tick()
+
+    assert market.runs(orders)
+
+
+@slow
+def test_a_step_waits_a_while_for_a_member_who_is_paying(market, ada, orders):
+    market.run_until(ada, "warned")
+    market.skip(8 * DAY)
+    states = []
+
+    for _ in range(3):
+        start_card_setup(actor=ada.actor, return_url="https://flowplane.example/")
+        market.tick(40 * 60)
+        states.append(market.runs(orders))
+
+    assert states == [True, True, False]
+
+
+@slow
+def test_instances_beyond_the_allowance_need_a_card_within_days(market):
+    person = market.sign_up()
+    cluster = market.create(person, "micro")
+    market.start_instances(cluster, 1_000_000)
+    started_at = market.now
+
+    market.pass_days(1)
+    market.run_until(person, "suspended")
+
+    assert market.now < started_at + 6 * DAY
+    market.pass_days(35)
+    assert stage() == "suspended"
+    pay_by_new_card(market, person)
+    assert market.runs(cluster)

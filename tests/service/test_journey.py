@@ -167,6 +167,10 @@ def test_a_visitor_buys_falls_behind_pays_and_returns_to_the_free_plan(market, s
         journey.press("Change to Free")
         journey.press("Manage payment", "link")
         journey.press("Remove card")
+        expect(journey.page.locator("main")).to_contain_text("The card has yet to pay")
+        market.pass_days(31)
+        market.pass_days(4)
+        journey.press("Remove card")
         journey.see("There is no card yet.")
         market.tick()
         assert (

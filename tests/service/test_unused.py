@@ -9,6 +9,8 @@ from provisioning import services
 from provisioning.domain.spec import ObservedActivity
 from provisioning.models import Backup, Cluster, Region, SanctionCase
 from provisioning.services.cluster import sleep, sleep_requests
+from provisioning.services.operator.sanctions import cases
+from tenants.models import User
 from tests.console.pages import text_of
 from tests.provisioning.helpers import reloaded
 from tests.service.market import DAY, operate, subjects_for
@@ -65,12 +67,16 @@ def test_resuming_it_ends_the_case(market, ada, trial):
     assert not SanctionCase.objects.exists()
 
 
-@pytest.mark.parametrize("reason", ["paid", "approved", "earlier release"])
+@pytest.mark.parametrize("reason", ["paid", "parked", "approved", "earlier release", "former data"])
 def test_other_clusters_are_left_alone(market, ada, reason):
     market.add_card(ada)
-    market.create(ada, "small" if reason == "paid" else "micro")
+    cluster = market.create(ada, "small" if reason in ("paid", "parked") else "micro")
     if reason == "approved":
         operate("approve", ada.organization)
+    elif reason == "parked":
+        services.suspend_cluster(actor=ada.actor, cluster_id=cluster.pk)
+    elif reason == "former data":
+        Cluster.objects.update(former_engine_release="8.0.0", former_engine_state="stopped")
     elif reason == "earlier release":
         Cluster.objects.update(release="1.8.0")
 
@@ -107,16 +113,53 @@ def test_nothing_is_deleted_before_its_backup_has_passed_a_test(market, ada, tri
     assert Backup.objects.get(state="completed").verified_at
 
 
-def test_its_calendar_does_not_wake_it(market, ada, trial):
-    evenings = WeeklyHours(frozenset(range(7)), time(18), time(20), "UTC")
-    sleep_requests.save_calendar(actor=ada.actor, cluster_id=trial.pk, hours=evenings, now=market.now)
-    sleep.run_due()
-    market.run_until(ada, "suspended")
+@pytest.mark.parametrize("was_used", [True, False])
+def test_a_sleeping_cluster_is_judged_only_when_it_is_awake(market, ada, trial, was_used):
+    days = WeeklyHours(frozenset(range(7)), time(8), time(18), "UTC")
+    sleep_requests.save_calendar(actor=ada.actor, cluster_id=trial.pk, hours=days, now=market.now)
+    market.run_until(ada, "warned")
+    market.activity[trial.pk] = ObservedActivity(False, int(was_used))
 
-    market.skip(DAY / 4)
-    sleep.run_due()
+    for hours in (8 * 24 + 12, 12, 12, 12):
+        market.skip(hours * DAY / 24)
+        sleep.run_due()
+        market.reconcile()
+        market.tick()
 
-    assert reloaded(trial).lifecycle == "suspended"
+    assert market.runs(trial) == was_used
+
+
+@pytest.mark.parametrize("answer", ["resume", "use"])
+def test_an_answer_during_the_last_backup_leaves_it_running(market, ada, trial, answer):
+    market.run_until(ada, "last_notice")
+    market.skip(8 * DAY)
+    cases.advance_due()
+    market.skip()
+
+    if answer == "resume":
+        services.resume_cluster(actor=ada.actor, cluster_id=trial.pk)
+    else:
+        market.activity[trial.pk] = ObservedActivity(False, 1)
+    market.reconcile()
+    market.tick()
+
+    assert market.runs(trial)
+    assert not SanctionCase.objects.exists()
+    assert not trial.operations.filter(state__in=("pending", "running")).exists()
+
+
+@pytest.mark.parametrize("fault", ["folder", "no active owner"])
+def test_a_notice_that_nobody_can_read_starts_no_clock(market, ada, trial, settings, tmp_path, fault):
+    if fault == "folder":
+        settings.MAILBOX_DIR = tmp_path
+        settings.PUBLIC_URL = "https://flowplane.example"
+    else:
+        User.objects.update(is_active=False)
+
+    case = market.run_until(ada, "announced")
+
+    assert case.next_step_at is None
+    assert fault in case.waits_for
 
 
 def test_an_operator_holds_the_case(market, ada, trial):

@@ -20,13 +20,14 @@ from billing.services.collecting import collection
 from embedded.database import superuser_address
 from provisioning.models import Cluster
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
+from provisioning.services.closing import progress
 from tenants.models import Closure, Organization
 from tests.billing.payments.steps import sign
 from tests.service import customers as kinds
 from tests.service.ledger import FEES, HOURLY, NEVER, VAT
 from tests.service.market import DAY, MailServer, Market, turn_rules_on
 
-OUTAGE_DAYS = 4
+OUTAGE_DAYS = 5
 
 
 class Year:
@@ -37,6 +38,7 @@ class Year:
         self.arrivals = sorted(self.random.randint(0, days // 6) for _ in range(customers))
         self.outages = [self.random.randint(days // 4, days // 2) for _ in range(2)]
         self.customers, self.events, self.event_ids, self.fates = [], [], count(), Counter()
+        self.purged = set()
         market.on_change = self.watch
 
     def watch(self):
@@ -60,6 +62,8 @@ class Year:
                 tidy()
         # The regular comparison finds what the last lost events would have told.
         self.market.pass_days(collection.CHECK_INTERVAL.days + 1)
+        self.market.tick(600)
+        progress.advance_due()
         self.note_ends()
 
     def send_events(self, day):
@@ -81,17 +85,25 @@ class Year:
     def note_ends(self):
         """Take the two dates that the console states: the end of an undo window, and that of a closure's."""
         deletions = dict(Cluster.objects.exclude(delete_after=None).values_list("pk", "delete_after"))
+        purged = set(Closure.objects.exclude(state="scheduled").values_list("organization", flat=True))
         closures = dict(Organization.objects.exclude(closes_at=None).values_list("pk", "closes_at"))
         for customer in self.customers:
             customer.ledger.closed_at = closures.get(customer.person.organization.pk, NEVER)
+            if customer.person.organization.pk in purged - self.purged:
+                assert customer.may_be_stopped(), f"{customer} was closed in good standing."
+                assert customer.disk.until - DAY + (21 + 7) * DAY <= self.market.now, customer
+                customer.require_notice("will be closed", 7)
             if customer.cluster.pk in deletions and customer.disk.until == NEVER:
                 assert customer.may_be_stopped(), f"{customer} lost its cluster in good standing."
                 assert customer.cluster.backups.filter(state="completed").exclude(verified_at=None).exists()
+                assert customer.stopped_at + (21 + 7) * DAY <= self.market.now, customer
+                customer.require_notice("will be deleted", 7)
                 customer.disk.until = deletions[customer.cluster.pk]
+        self.purged = purged
 
     def bound_debt(self):
         """Return the manual's bound for a small cluster on the plan Team. Five steps may each wait for the clock."""
-        running_days = 78 + 5 * self.step_days + 2 * OUTAGE_DAYS
+        running_days = 78 + 5 * self.step_days + 2 * OUTAGE_DAYS + 7  # a notice may be repeated after an outage
         all_days = running_days + 56 + 4 * self.step_days
         net = running_days * 24 * HOURLY["small"] + all_days * (24 * HOURLY["disk"] + FEES["team"] / 28)
         return int(net * (1 + VAT))
@@ -105,7 +117,7 @@ class Year:
         for payment in Payment.objects.filter(outcome="succeeded"):
             paid[payment.invoice_id, payment.method] += payment.amount
         for month in months:
-            written_off = 0
+            written_off = unpaid = 0
             for customer in self.customers:
                 invoice = invoices.get((customer.key, month), Invoice(net=0, tax=0))
                 found = invoice.net, invoice.total, paid[invoice.pk, "card"]
@@ -115,9 +127,13 @@ class Year:
                 assert balances.get(invoice.pk, invoice.total) + given_up == customer.owes(month), (customer, month)
                 assert given_up < kinds.STRIPE_MINIMUM or customer.ledger.closed_at != NEVER, (customer, month)
                 written_off += customer.ledger.net(month) if given_up else 0
+                unpaid += customer.ledger.net(month) if customer.owes(month) and not given_up else 0
             charged = sum(it.amounts["EUR"] for it in sum_revenue(Period(month), self.market.now).values())
             assert charged == sum(it.ledger.net(month) for it in self.customers)
-            assert sum_uncollectable(Period(month), self.market.now).written_off["EUR"] == written_off
+            lost = sum_uncollectable(Period(month), self.market.now)
+            assert lost.written_off["EUR"] == written_off
+            if all(it.due_on and it.due_on < self.market.now.date() for it in invoices.values() if it.month == month):
+                assert lost.doubtful["EUR"] == unpaid
         return {customer: sum(map(customer.owes, months)) for customer in self.customers}
 
     def of_kind(self, *wanted):
@@ -152,17 +168,18 @@ def test_four_months_of_four_customers(simulate):
 @pytest.mark.chaos
 @pytest.mark.timeout(3600)
 def test_a_year_of_a_hundred_customers(simulate):
-    year = simulate(seed=79, customers=100, days=360, step_days=3)
+    year = simulate(seed=79, customers=100, days=380, step_days=5)
 
     debts = year.check_books()
-    closed = {str(it) for it in Closure.objects.filter(state="completed").values_list("organization", flat=True)}
+    assert Invoice.objects.filter(month=kinds.MONTHS[-1]).exclude(number="").exists()
+    closed = {str(it) for it in year.purged}
     stopped = Counter(type(it).__name__ for it in year.customers if it.stops)
     print(f"{Invoice.objects.count()} invoices; events: {dict(year.fates)}; stopped: {dict(stopped)}")
     print(f"{len(closed)} closed; the largest debt is {max(debts.values())} cents, and its bound {year.bound_debt()}")
     assert max(debts.values()) <= year.bound_debt()
-    for customer in year.of_kind(kinds.Customer, kinds.PlanChanger, kinds.FreeUser):
+    for customer in year.of_kind(kinds.SteadyPayer, kinds.PlanChanger, kinds.FreeUser):
         assert (customer.stops, debts[customer] < kinds.STRIPE_MINIMUM) == (0, True), customer
-    assert {it.key for it in year.of_kind(kinds.NonPayer, kinds.Vanisher)} <= closed
+    assert {it.key for it in year.of_kind(kinds.NonPayer, kinds.Vanisher, kinds.FreeRider)} <= closed
     assert not any(it.cluster.pk in year.market.region.clusters for it in year.of_kind(kinds.FreeLeaver))
     for name in ("cases", "closures", "drafts", "payments", "held"):
         alert = OPERATOR_ALERTS[name]

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import asdict
 from datetime import datetime, timedelta
 from functools import cache
+from uuid import UUID
 
 from django.conf import settings
 
@@ -17,9 +18,10 @@ from billing.pricing.holds import HoldReason, find_missing_addresses
 from billing.pricing.tax import Party
 from billing.providers import is_worth_collecting
 from billing.selectors.accounts import load_due_days
-from billing.selectors.holds import find_rate
+from billing.selectors.holds import WAITS_FOR_BUYER, find_rate
 from billing.services.invoicing.drafts import set_parties_and_tax
 from billing.services.invoicing.hold_mails import queue_hold_mails
+from billing.services.invoicing.numbers import lock_invoices
 from tenants import audit
 from tenants.actor import SYSTEM
 
@@ -51,6 +53,15 @@ def hold_incomplete(drafts: Sequence[Invoice], *, now: datetime) -> list[Invoice
         changes={it: {"reasons": (None, it.hold_reasons)} for it in held if not before[it]["hold_reasons"]},
     )
     return [draft for draft in drafts if not draft.hold_reasons]
+
+
+def review_holds(*, organization_id: UUID, now: datetime) -> None:
+    """Stop waiting for details that a buyer has given, even while no invoice run can make its drafts final."""
+    waiting = Invoice.objects.for_organization(organization_id).filter(WAITS_FOR_BUYER)
+    if waiting.exists():
+        with lock_invoices():
+            complete = hold_incomplete(list(waiting), now=now)
+            waiting.filter(pk__in=[draft.pk for draft in complete]).update(hold_reasons=[])
 
 
 def _read_saved(draft: Invoice) -> dict[str, object]:

@@ -90,6 +90,7 @@ RECEIVABLES_EVERY_SECONDS = 30.0
 PAYMENTS_EVERY_SECONDS = 2.0
 DEBTS_EVERY_SECONDS = 10.0
 CASES_EVERY_SECONDS = 30.0
+UNCOVERED_EVERY_SECONDS = 900.0
 STORE_USAGE_EVERY_SECONDS = 30.0
 ROLLUP_EVERY_SECONDS = 300.0
 LOGS_EVERY_SECONDS = 2.0
@@ -161,8 +162,9 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
             (RECEIVABLES_EVERY_SECONDS, review_receivables),
             (PAYMENTS_EVERY_SECONDS, BackgroundTask(_collect_payments, is_due=are_payments_due)),
-            # Apart from the next two, so that no slow server delays the end of a suspension.
-            (DEBTS_EVERY_SECONDS, BackgroundTask(cases.review_debts, is_due=cases.has_work)),
+            # Apart from the next three, so that no slow server delays the end of a suspension.
+            (DEBTS_EVERY_SECONDS, BackgroundTask(cases.review_debts, is_due=cases.is_needed)),
+            (UNCOVERED_EVERY_SECONDS, BackgroundTask(cases.review_uncovered, is_due=cases.has_work)),
             (CASES_EVERY_SECONDS, BackgroundTask(cases.review_clusters, is_due=cases.has_work)),
             (CASES_EVERY_SECONDS, BackgroundTask(cases.advance_due, is_due=cases.has_work)),
             (survey.INTERVAL.total_seconds(), BackgroundTask(survey.keep_survey)),

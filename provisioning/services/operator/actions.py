@@ -183,7 +183,7 @@ ACTIONS = (
         sentence="suspended the organization",
         description="Its clusters stop and keep their data, and its credentials stop working. Members can still read "
         "and pay. Its owner and admins cannot create another organization.",
-        is_relevant=lambda row: not row.suspension_reason,
+        is_relevant=lambda row: not row.suspension_reason or row.is_suspended_for_debt,
     ),
     OperatorAction(
         Organization,

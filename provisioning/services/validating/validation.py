@@ -34,6 +34,7 @@ from provisioning.errors import (
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Operation, Region, Release, Size
 from provisioning.policy.kinds import declaration_of
 from provisioning.policy.needs import health_refusal
+from provisioning.selectors.sleep import runs_for_last_backup
 from provisioning.services import rollouts
 from provisioning.services.validating import limits, region_choice, spending
 from tenants import audit
@@ -304,9 +305,11 @@ def validate_suspend(row: Cluster) -> ValidatedChange:
 
 def validate_resume(row: Cluster) -> ValidatedChange:
     fields = {"lifecycle": Lifecycle.RUNNING.value, "start_attempts": 0, "start_after": None}
-    return ValidatedChange(
-        OperationKind.RESUME, fields, describe_changes(row, fields), _simulate_lifecycle(row, Lifecycle.RUNNING)
-    )
+    changes = describe_changes(row, fields)
+    if runs_for_last_backup(row):
+        # It would stop again in a moment, so this is a real change.
+        changes = {"lifecycle": [Lifecycle.SUSPENDED.value, Lifecycle.RUNNING.value]}
+    return ValidatedChange(OperationKind.RESUME, fields, changes, _simulate_lifecycle(row, Lifecycle.RUNNING))
 
 
 def require_health(row: Cluster, kind: OperationKind, *, cured_nodes: Collection[int]) -> None:

@@ -7,19 +7,25 @@ organization's lock, from the rows alone.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
+from typing import Any
+from uuid import UUID
 
 from django.db import transaction
+from django.db.models import Q, QuerySet
 from django.db.models.functions import Coalesce, Now
 
-from billing.enums import DisputeStatus, PaymentOutcome
-from billing.models import Payment, ServiceRules
-from billing.selectors.arrears import load_arrears_notice, query_debtors
+from billing.enums import DisputeStatus, PaymentMethod, PaymentOutcome
+from billing.models import NumberSeries, Payer, Payment, ServiceRules
+from billing.selectors.arrears import is_in_arrears, query_debtors
 from billing.selectors.service import find_rules
-from billing.services.collecting.collection import compare_now
+from billing.selectors.uncovered import is_uncovered, list_uncovered
+from billing.services.collecting.collection import SETUP_WATCH, compare_now
+from billing.services.collecting.payments import TOO_SMALL
 from billing.services.collecting.receivables import GIVEN_UP, write_off_overdue
+from billing.services.invoicing.holds import review_holds
 from common.errors import ControlPlaneError
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import CaseStage, ClusterUse, SanctionCase
@@ -45,26 +51,60 @@ _LONG_WAIT = timedelta(hours=1)
 _SLOW_RETRY_INTERVAL = timedelta(minutes=10)
 CHECK_INTERVAL = timedelta(days=1)
 _STAGES = list(CaseStage)
+# Nothing else limits how fast the charges of an organization without a card grow.
+_UNCOVERED_NOTICE = timedelta(days=1)
+
+_NO_PROVIDER = "The payment provider has not confirmed the payments."
+_ASLEEP = "The cluster sleeps, and will say whether it is in use when it wakes."
+_DISPUTED = "A bank may still decide that a disputed invoice is paid."
+_KEPT = "An operator’s suspension of the organization or of a cluster keeps the data."
+_NOT_DUE = "The time to pay the invoice has not ended yet."
+# These end by themselves, so they raise no alert. Each has the time until the next look.
+_EXPECTED_WAITS = {_ASLEEP: _SLOW_RETRY_INTERVAL, _DISPUTED: CHECK_INTERVAL, _NOT_DUE: CHECK_INTERVAL}
+
+
+def is_needed() -> bool:
+    """Return whether the rules are on or have left cases."""
+    return ServiceRules.objects.exists() or SanctionCase.objects.exists()
 
 
 def has_work() -> bool:
-    """Return whether the rules are on or have left cases. A stale database may lack payments and holds."""
-    return (ServiceRules.objects.exists() or SanctionCase.objects.exists()) and not stale_database.is_stale()
+    """Return whether cases may begin and go on. A stale database may lack payments and holds."""
+    return is_needed() and not stale_database.is_stale()
 
 
 def review_debts() -> None:
     """Open a case for each new debtor, and end those of the organizations that have paid. Calls no other server."""
+    cases = SanctionCase.objects.filter(cluster=None).exclude(due_at=None)
+    is_stale = stale_database.is_stale()
+    if is_stale or NumberSeries.objects.filter(is_held=True).exists():
+        for organization_id in cases.values_list("organization", flat=True):
+            review_holds(organization_id=organization_id, now=database_now())
     debtors = set(query_debtors()) if find_rules() else set()
-    cases = SanctionCase.objects.filter(cluster=None)
-    for found in cases.exclude(organization__in=debtors).exclude(due_at=None):
+    for found in cases.exclude(organization__in=debtors).exclude(organization__in=_query_given_up()):
         with _isolating(found), _locking(found) as case:
             if case and not _has_cause(case, find_rules(), database_now()):
                 _end(case)
-    owners = Membership.objects.filter(role=Role.OWNER, organization__in=debtors)
-    for owner in owners.exclude(organization__in=cases.values("organization")):
+    if not is_stale:
+        _open_debts(debtors)
+
+
+def review_uncovered() -> None:
+    """Open a case for each organization that has exceeded its allowances without the card that its plan requires."""
+    if find_rules():
+        _open_debts(list_uncovered(database_now()))
+
+
+def _open_debts(organization_ids: Collection[UUID]) -> None:
+    owners = Membership.objects.filter(role=Role.OWNER, organization__in=organization_ids)
+    for owner in owners.exclude(organization__in=SanctionCase.objects.filter(cluster=None).values("organization")):
         SanctionCase.objects.get_or_create(
             organization_id=owner.organization_id, cluster=None, defaults={"owner_id": owner.user_id}
         )
+
+
+def _query_given_up() -> QuerySet[Any]:
+    return Payment.objects.filter(method=PaymentMethod.WRITE_OFF, reference=GIVEN_UP).values("organization")
 
 
 def review_clusters() -> None:
@@ -131,9 +171,12 @@ def _advance(claimed: SanctionCase) -> None:
             return
         case.due_at = now + CHECK_INTERVAL
         case.waits_for = _step(case, rules, now, doubt)
-        if case.waits_for:
+        if case.waits_for in _EXPECTED_WAITS:
+            case.waiting_since = None
+            case.due_at = now + _EXPECTED_WAITS[case.waits_for]
+        elif case.waits_for:
             case.waiting_since = case.waiting_since or now
-            is_long = now - case.waiting_since > _LONG_WAIT
+            is_long = _has_waited(case, _LONG_WAIT, now)
             case.due_at = now + (_SLOW_RETRY_INTERVAL if is_long else RETRY_INTERVAL)
         else:
             case.waiting_since = None
@@ -150,12 +193,23 @@ def _is_ripe(case: SanctionCase, now: datetime) -> bool:
 def _ask_outside(case: SanctionCase, now: datetime) -> str:
     """Fetch the payments and the use that no event has announced. Return what has stayed unknown, or ""."""
     if case.cluster and not use.observe(case.cluster, now):
-        return "The engine has not said whether it is in use."
+        return _ASLEEP if use.is_asleep(case.cluster) else "The engine has not said whether it is in use."
     if not compare_now(organization_id=case.organization_id, now=now):
-        return "The payment provider has not confirmed the payments."
+        return _NO_PROVIDER
+    review_holds(organization_id=case.organization_id, now=now)
     if Payment.objects.for_organization(case.organization_id).filter(outcome=PaymentOutcome.PENDING).exists():
         return "A payment is in progress."
+    is_paying = ~Q(checkout_id="") | Q(setup_started_at__gt=now - SETUP_WATCH)
+    # Bounded, or a debtor would keep that page open.
+    if Payer.objects.for_organization(case.organization_id).filter(is_paying) and not _has_waited(
+        case, _LONG_WAIT, now
+    ):
+        return "A member is on the payment provider’s page."
     return ""
+
+
+def _has_waited(case: SanctionCase, time: timedelta, now: datetime) -> bool:
+    return case.waiting_since is not None and now - case.waiting_since > time
 
 
 def _has_cause(case: SanctionCase, rules: ServiceRules | None, now: datetime) -> bool:
@@ -165,12 +219,21 @@ def _has_cause(case: SanctionCase, rules: ServiceRules | None, now: datetime) ->
         if case.stage == CaseStage.DELETED:
             return case.noticed_at is None and case.cluster.lifecycle == Lifecycle.DELETED
         return case.cluster.lifecycle != Lifecycle.DELETED and use.is_unused(case.cluster, rules, now)
-    notice = load_arrears_notice(case.organization_id)
-    if notice and notice.is_restricted:
+    return _is_overdue(case) or is_uncovered(case.organization_id, now)
+
+
+def _is_overdue(case: SanctionCase) -> bool:
+    """Return whether the time to pay has ended. Writing off a suspended organization's debt does not pay it."""
+    if is_in_arrears(case.organization_id):
         return True
-    # Writing a debt off does not pay it.
-    given_up = Payment.objects.for_organization(case.organization_id).filter(reference=GIVEN_UP)
-    return case.stage == CaseStage.CLOSED and given_up.exists()
+    if not case.has_suspended:
+        return False
+    payments = Payment.objects.for_organization(case.organization_id).filter(
+        outcome=PaymentOutcome.SUCCEEDED, created_at__gte=case.created_at
+    )
+    last = payments.exclude(reference=TOO_SMALL).order_by("created_at").last()
+    is_written_off = last is not None and last.method == PaymentMethod.WRITE_OFF and last.amount > 0
+    return is_written_off or _query_given_up().filter(organization=case.organization_id).exists()
 
 
 def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) -> str:
@@ -181,6 +244,13 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
         return ""
     if case.hold_reason:
         return ""
+    if case.has_suspended and _is_ripe(case, now) and (obstacle := _find_obstacle(case)):
+        measures.interrupt_backups(case)
+        _void_notice(case)
+        return obstacle
+    if case.waits_for == _NO_PROVIDER and _has_waited(case, CHECK_INTERVAL, now):
+        # Nobody could pay in that time.
+        _void_notice(case)
     if doubt:
         measures.interrupt_backups(case, overdue_at=now)
         return doubt
@@ -189,8 +259,8 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
     elif not case.notice_key:
         _enter(case, CaseStage(case.stage), rules, now)
     elif case.noticed_at is None:
-        if not notices.confirm_delivery(case, now):
-            return "The mail server has not taken the notice yet."
+        if awaited := notices.follow_delivery(case, now):
+            return awaited
         case.noticed_at = now
         case.due_at = now + min(case.wait, CHECK_INTERVAL)
     elif now < case.noticed_at + case.wait:
@@ -202,10 +272,11 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
 
 def _escalate(case: SanctionCase, rules: ServiceRules, now: datetime) -> str:
     stage = _STAGES[_STAGES.index(CaseStage(case.stage)) + 1]
-    if case.has_suspended and _must_keep_data(case):
-        measures.interrupt_backups(case)
-        return ""
+    if case.has_suspended and not case.cluster_id and not _is_overdue(case):
+        return _NOT_DUE
     if stage is CaseStage.SUSPENDED:
+        if measures.would_discard_work(case) and not _has_waited(case, CHECK_INTERVAL, now):
+            return "A restore or an upgrade has to finish first."
         measures.suspend(case)
     elif stage is CaseStage.DELETED:
         if awaited := measures.secure_backups(case, now):
@@ -213,14 +284,26 @@ def _escalate(case: SanctionCase, rules: ServiceRules, now: datetime) -> str:
         measures.delete_clusters(case)
     elif stage is CaseStage.CLOSING:
         measures.close(case)
+    elif stage is CaseStage.CLOSED:
+        measures.set_closure_due(case, is_due=True)
     _enter(case, stage, rules, now)
     return ""
 
 
-def _must_keep_data(case: SanctionCase) -> bool:
-    """Return whether an operator's suspension keeps the data, or a bank may still decide that the invoice is paid."""
+def _find_obstacle(case: SanctionCase) -> str:
+    """Return why the organization's data must stay for now, or ""."""
+    if case.stage == CaseStage.CLOSED:
+        return ""
+    if is_held_by_operator(case.organization):
+        return _KEPT
     disputes = Payment.objects.for_organization(case.organization_id).filter(dispute_status=DisputeStatus.OPEN)
-    return is_held_by_operator(case.organization) or disputes.exists()
+    return _DISPUTED if disputes.exists() else ""
+
+
+def _void_notice(case: SanctionCase) -> None:
+    """Let the stage begin again, because the date in its notice no longer holds."""
+    case.notice_key = ""
+    case.noticed_at = None
 
 
 def _enter(case: SanctionCase, stage: CaseStage, rules: ServiceRules, now: datetime) -> None:
@@ -241,6 +324,8 @@ def _choose_wait(case: SanctionCase, stage: CaseStage, rules: ServiceRules) -> t
         return timedelta(days=rules.return_days)
     if stage is CaseStage.CLOSING:
         return max(notice, undo_window())
+    if not case.cluster_id and not _is_overdue(case):
+        notice = _UNCOVERED_NOTICE
     # The first notice has named the day of the suspension.
     return max(notice, case.wait) if stage is CaseStage.WARNED else notice
 
@@ -261,11 +346,12 @@ def start_over(case: SanctionCase, run: ActionRun | None = None) -> None:
     """Take back a locked case's sanctions, so that it would begin with its first notice. The caller saves it."""
     measures.take_back(case, run)
     case.stage = CaseStage.ANNOUNCED
-    case.notice_key = ""
-    case.noticed_at = None
+    _void_notice(case)
 
 
 def _end(case: SanctionCase) -> None:
+    if case.cluster_id:
+        measures.keep_running(case)
     measures.take_back(case)
     if case.has_suspended and not case.cluster_id:
         notices.send_all_clear(case)

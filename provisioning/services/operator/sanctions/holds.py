@@ -30,6 +30,10 @@ def hold(run: ActionRun, target: Organization | Cluster) -> None:
         run.notes.append("The closure has begun to delete the data. This only keeps invoices from being written off.")
     elif case.stage == CaseStage.CLOSED:
         case.stage = CaseStage.CLOSING
+        measures.set_closure_due(case, is_due=False)
+    elif case.stage == CaseStage.DELETED and measures.undo_deletions(case):
+        case.stage = CaseStage.LAST_NOTICE
+        run.notes.append("The deletions were still in their undo window, and are undone.")
     _save_hold(case, run.reason)
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from common.errors import ControlPlaneError
-from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState
+from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, FormerState
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Cluster, Operation, SleepState
@@ -27,8 +27,8 @@ RETRY_AFTER = timedelta(days=1)
 
 def secure(actor: Actor, row: Cluster, *, since: datetime, now: datetime) -> str:
     """Take the next step towards a tested backup from after `since`. Return what is awaited, or "" if it exists."""
-    if not is_managed(row.release_id):
-        return f"“{row.name}” is on a former engine, which Flowplane cannot back up."
+    if has_former_data(row):
+        return f"“{row.name}” has a former engine’s data, which Flowplane cannot back up."
     if not row.was_healthy:
         return ""  # it has never served, so it has no data of its own
     start = _find_own_start(row, since)
@@ -51,6 +51,13 @@ def secure(actor: Actor, row: Cluster, *, since: datetime, now: datetime) -> str
         backups.filter(state=BackupState.COMPLETED, verified_at=None).update(state=BackupState.REMOVING)
         _start(actor, row)
     return f"“{row.name}” has no tested backup yet."
+
+
+def has_former_data(row: Cluster) -> bool:
+    """Return whether its deletion would take along data that no backup of the new engine has."""
+    if not is_managed(row.release_id):
+        return True
+    return bool(row.former_engine_release) and row.former_engine_state != FormerState.DELETED
 
 
 def interrupt(actor: Actor, row: Cluster, overdue_at: datetime | None) -> None:

@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 
 from django.db.models.functions import Now
 
+from common.errors import ControlPlaneError
+from provisioning.domain.enums import OperationKind
+from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, SanctionCase, SleepState
+from provisioning.selectors.sleep import LAST_BACKUP, runs_for_last_backup
 from provisioning.services.changes import save_change
 from provisioning.services.cluster.clusters import suspend_cluster
 from provisioning.services.operator import suspensions
 from provisioning.services.operator.run import ActionRun, within
 from provisioning.services.operator.sanctions import last_backups
-from provisioning.services.validating.validation import validate_deletion
+from provisioning.services.rollouts import plan_interruption
+from provisioning.services.validating.validation import validate_deletion, validate_resume, validate_undo_deletion
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import DEBT_REASON
-from tenants.models import ClosureState
+from tenants.models import Closure, ClosureState
 from tenants.services import closures
 
 # The rules are an operator's standing order. The deletion limit would stop what the system requests by itself.
@@ -36,6 +42,21 @@ def suspend(case: SanctionCase) -> None:
     SleepState.objects.filter(cluster=case.cluster_id).update(reason="", since=None, until=None)
 
 
+def would_discard_work(case: SanctionCase) -> bool:
+    """Return whether a suspension would now roll back a restore or an upgrade that has accepted work."""
+    return any(plan_interruption(row).warning for row in _list_clusters(case) if row.is_rolling_out)
+
+
+def keep_running(case: SanctionCase) -> None:
+    """Leave a cluster running that turns out to be in use at its last backup, unless its team had suspended it."""
+    for row in _list_clusters(case):
+        own = row.operations.filter(
+            kind=OperationKind.SUSPEND, actor_label=RULES.label, created_at__gte=case.created_at
+        )
+        if runs_for_last_backup(row) and own.exclude(changes__has_key=LAST_BACKUP).exists():
+            save_change(_run_for(case).actor, row, validate_resume(row))
+
+
 def secure_backups(case: SanctionCase, now: datetime) -> str:
     """Work towards a tested backup of each cluster. Return what is awaited, or ""."""
     actor = _run_for(case).actor
@@ -53,7 +74,24 @@ def delete_clusters(case: SanctionCase) -> None:
     """Delete the clusters and keep their backups. The policy would refuse a suspended or protected one."""
     for row in _list_clusters(case):
         change = validate_deletion(purge=False, min_window_seconds=_MIN_UNDO_SECONDS)(row)
-        save_change(_run_for(case).actor, row, replace(change, fields={**change.fields, "resumes_when_lifted": False}))
+        save_change(_run_for(case).actor, row, change)
+
+
+def undo_deletions(case: SanctionCase) -> bool:
+    """Bring back, still suspended, the case's deleted clusters whose undo window is open. Return whether any was."""
+    rows = Cluster.objects.for_organization(case.organization_id).live().filter(lifecycle=Lifecycle.DELETED)
+    rows = rows.filter(pk=case.cluster_id) if case.cluster_id else rows.filter(drill_of=None)
+    has_undone = False
+    for row in rows.filter(delete_after__gt=Now()).annotate(now=Now()):
+        if row.operations.filter(kind=OperationKind.DELETE).latest("created_at").actor_label == RULES.label:
+            # If a smaller plan has no room for it any more, its backup remains.
+            with suppress(ControlPlaneError):
+                change = validate_undo_deletion(row)
+                fields = {**change.fields, "resumes_when_lifted": row.resumes_when_lifted}
+                save_change(_run_for(case).actor, row, replace(change, fields=fields))
+                has_undone = True
+    rows.update(resumes_when_lifted=False)
+    return has_undone
 
 
 def close(case: SanctionCase) -> None:
@@ -62,6 +100,15 @@ def close(case: SanctionCase) -> None:
         run = _run_for(case)
         closures.schedule(run.actor, case.organization, DEBT_REASON)
         suspensions.follow_closure(run, case.organization)
+        set_closure_due(case, is_due=False)
+
+
+def set_closure_due(case: SanctionCase, *, is_due: bool) -> None:
+    """Let the case's own closure go ahead, or stop it. Not even the previous release runs one that is never due."""
+    closure = closures.find_closure(case.organization)
+    if closure and closure.is_for_debt and closure.state == ClosureState.SCHEDULED:
+        due_at = Now() if is_due else None
+        Closure.objects.filter(pk=closure.pk).update(due_at=due_at, expected_at=due_at)
 
 
 def is_beyond_return(case: SanctionCase) -> bool:
@@ -75,6 +122,7 @@ def take_back(case: SanctionCase, run: ActionRun | None = None) -> None:
     interrupt_backups(case)
     if case.cluster_id:
         return
+    undo_deletions(case)
     run = run or _run_for(case)
     organization = case.organization
     closure = closures.find_closure(organization)

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 from secrets import token_hex
+from urllib.parse import urlsplit
 from uuid import UUID
+
+from django.conf import settings
 
 from billing.models import Invoice
 from billing.pricing.money import format_money
+from billing.selectors.arrears import is_in_arrears
 from billing.selectors.balances import query_unpaid
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.recipients import list_warned
 from billing.selectors.service import find_rules
+from billing.selectors.uncovered import is_uncovered
 from provisioning.models import CaseStage, SanctionCase
 from tenants import mail
 from tenants.db_time import database_now
@@ -22,6 +27,9 @@ from tenants.services.mails import queue_mail
 
 # Longer than the mail queue's own attempts take.
 RESEND_AFTER = timedelta(days=1)
+_UNDELIVERED = "The mail server has not taken the notice yet."
+# A key that no mail has, so that the notice is sent again.
+_UNSENT = "unsent"
 
 
 def send(case: SanctionCase) -> None:
@@ -40,17 +48,20 @@ def send_all_clear(case: SanctionCase) -> None:
         queue_mail(kind=MailKind.DEBT_SETTLED, address=address, subject_id=str(case.organization_id))
 
 
-def confirm_delivery(case: SanctionCase, now: datetime) -> bool:
-    """Return whether each recipient has got or finally refused the notice. Queue it again where that is open."""
+def follow_delivery(case: SanctionCase, now: datetime) -> str:
+    """Return "" if each recipient has got or finally refused the notice. Otherwise say why not, and try again."""
+    if settings.MAILBOX_DIR and urlsplit(settings.PUBLIC_URL).hostname not in ("localhost", "127.0.0.1"):
+        case.notice_key = _UNSENT
+        return "Mail goes to a folder, which no customer reads."
     latest = {it.address: it for it in OutgoingMail.objects.filter(subject_id=case.notice_key).order_by("created_at")}
-    if not latest and _list_recipients(case):
+    if not latest:
         send(case)
-        return False
+        return _UNDELIVERED if _list_recipients(case) else "The organization has no active owner or admin to notify."
     undelivered = [row for row in latest.values() if not (row.sent_at or _is_refused_by_recipient(row))]
     for row in undelivered:
         if row.due_at is None and row.created_at + RESEND_AFTER <= now:
             queue_mail(kind=MailKind(row.kind), address=row.address, subject_id=row.subject_id)
-    return not undelivered
+    return _UNDELIVERED if undelivered else ""
 
 
 def register_topics() -> None:
@@ -95,6 +106,9 @@ def _find_case(queued: OutgoingMail) -> mail.MailTopic | None:
             path = f"/clusters/{case.cluster_id}"
         return mail.MailTopic(case.cluster.name, path, details)
     unpaid = query_unpaid().filter(organization=case.organization_id).order_by("due_on")
+    details["is_uncovered"] = not is_in_arrears(case.organization_id) and is_uncovered(
+        case.organization_id, database_now()
+    )
     details["unpaid"] = [(row, format_money(row.balance, row.currency)) for row in unpaid]
     details["drafts"] = Invoice.objects.for_organization(case.organization_id).filter(WAITS_FOR_BUYER).order_by("month")
     return mail.MailTopic(case.organization.name, f"/payment?organization={case.organization_id}", details)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from dataclasses import replace
 from datetime import datetime, timedelta
 
 from django.db.models import F, Q, QuerySet, Value
@@ -21,8 +22,9 @@ from provisioning.domain.cells import cell_of
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, ObservedActivity
 from provisioning.models import Cluster, ClusterUse
-from provisioning.selectors.costs import estimate_organization
-from provisioning.selectors.sleep import runs_for_last_backup
+from provisioning.selectors.costs import load_standing_footprints
+from provisioning.selectors.sleep import TEMPORARY_REASONS, find_sleep, runs_for_last_backup
+from provisioning.services.operator.sanctions.last_backups import has_former_data
 from provisioning.services.validating.spending import CUSTOMERS
 
 logger = logging.getLogger(__name__)
@@ -39,7 +41,7 @@ def query_unchecked() -> QuerySet[Cluster]:
 
 
 def observe(row: Cluster, now: datetime) -> bool:
-    """Record any use since the last look. Return False if an engine should have answered and has not."""
+    """Record any use since the last look. Return False if there may have been more."""
     use, _ = ClusterUse.objects.get_or_create(cluster=row)
     should_answer = row.lifecycle == Lifecycle.RUNNING and row.was_healthy
     activity = _read_activity(row) if should_answer else None
@@ -57,12 +59,20 @@ def observe(row: Cluster, now: datetime) -> bool:
         has_work=use.has_work,
         issued_keys=use.issued_keys,
     )
-    return activity is not None or not should_answer
+    return activity is not None or not (should_answer or is_asleep(row))
+
+
+def is_asleep(row: Cluster) -> bool:
+    """Return whether it runs at other hours. Only then can it say what it was used for."""
+    state = find_sleep(row)
+    return state is not None and state.reason in TEMPORARY_REASONS
 
 
 def is_unused(row: Cluster, rules: ServiceRules, now: datetime) -> bool:
     """Return whether the rules apply to a cluster, by its last observation and its team's last request."""
-    if not rules.unused_days or not supports(row.release_id, Feature.ACTIVITY) or row.is_organization_suspended:
+    if not rules.unused_days or not supports(row.release_id, Feature.ACTIVITY):
+        return False
+    if row.is_suspended_by_operator or has_former_data(row):
         return False
     since = now - timedelta(days=rules.unused_days)
     if not ClusterUse.objects.filter(cluster=row, used_at__lte=since).exists():
@@ -75,7 +85,12 @@ def _is_free(row: Cluster) -> bool:
     if plan_of(key).slug != FREE.slug or is_approved(key):
         return False
     prices = load_current_prices(key)
-    return prices is None or not is_worth_collecting(estimate_organization(key, prices), prices.currency)
+    if prices is None:
+        return True
+    # A paying customer's parked cluster costs next to nothing, and is still not a free one.
+    running = [replace(footprint, is_running=True) for footprint in load_standing_footprints(key).values()]
+    monthly = sum(charge.amount for charge in prices.list_charges(running))
+    return not is_worth_collecting(max(monthly, prices.prices.commitment), prices.currency)
 
 
 def _read_activity(row: Cluster) -> ObservedActivity | None:
