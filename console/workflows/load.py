@@ -41,7 +41,7 @@ _FIGURES = (
     _Figure("Waiting for a CPU", "cpu_wait_percent", "{} %".format, 100, (Bottleneck.CPU_WAIT,)),
     _Figure("Writing to disk", "sync_ms", _show_ms, 40, (Bottleneck.SLOW_DISK,)),
     _Figure("Refused commands", "refusal_count", "{:,}".format, 10, (Bottleneck.LIMIT,)),
-    _Figure("Lag of the history", "history_lag_ms", _show_ms, 2000, (Bottleneck.HISTORY,)),
+    _Figure("Lag of the history", "history_lag_ms", _show_ms, 2000, (Bottleneck.HISTORY, Bottleneck.HISTORY_DOWN)),
     _Figure("Waiting for a worker", "job_wait_ms", _show_ms, 20_000, (Bottleneck.WORKERS,)),
 )
 

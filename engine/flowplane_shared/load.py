@@ -20,6 +20,8 @@ _STARVED_PERCENT: Final = 30
 _SMALL_SHARE_PERCENT: Final = 17
 _NOTICEABLE_PERCENT: Final = 5
 _SLOW_COMMAND_MS: Final = 100
+# One slow write or command on an idle cluster is no bottleneck.
+_MIN_COUNT: Final = 3
 _SLOW_SYNC_MS: Final = 40
 # Paced starts keep the lag at about one second.
 _LAGGING_MS: Final = 900
@@ -35,6 +37,7 @@ class Bottleneck(StrEnum):
     FULL_CORE = "full_core"
     HISTORY = "history"
     LIMIT = "limit"
+    HISTORY_DOWN = "history_down"
     WORKERS = "workers"
     UNKNOWN = "unknown"
     NONE = "none"
@@ -79,12 +82,16 @@ _SENTENCES: Final = {
         "partitions or cells."
     ),
     Bottleneck.HISTORY: (
-        "The history is {lag:,.1f} s behind, which delays searches and starts, so unless it is down or "
-        "rebuilding, it needs smaller variables, narrower searches, or a size with more CPU or cells."
+        "The history is {lag:,.1f} s behind, which delays searches and starts, so it needs fewer or smaller "
+        "variables, narrower searches, or a size with more CPU or cells."
     ),
     Bottleneck.LIMIT: (
         "The cluster refuses commands at one of its limits, so it needs more free memory or disk, a higher limit, or "
         "fewer requests at once."
+    ),
+    Bottleneck.HISTORY_DOWN: (
+        "The history is down, paused or rebuilding, which makes searches wait or fail, so an operator should check the "
+        "nodes' free disk and logs if that lasts."
     ),
     Bottleneck.WORKERS: "{jobs} wait {wait:,.0f} s for a worker, so they need more workers, or faster ones.",
     Bottleneck.UNKNOWN: (
@@ -95,27 +102,30 @@ _SENTENCES: Final = {
 }
 
 
-def find_bottleneck(load: LoadPeriod) -> Bottleneck:
+def find_bottleneck(load: LoadPeriod, *, sync_count: int = _MIN_COUNT, is_history_down: bool = False) -> Bottleneck:
     """Return what limits one node, from the figures of half a minute."""
-    is_slow = load.command_ms >= _SLOW_COMMAND_MS
+    is_slow = load.command_ms >= _SLOW_COMMAND_MS and load.command_count >= _MIN_COUNT
+    is_sync_slow = load.sync_ms >= _SLOW_SYNC_MS and sync_count >= _MIN_COUNT
     is_busy = load.cpu_percent + load.cpu_wait_percent >= _BUSY_PERCENT
-    is_sync_slow = load.sync_ms >= _SLOW_SYNC_MS
-    # On a healthy machine, a node also waits a little, such as for its own view.
-    mostly_waits = load.cpu_wait_percent > max(2 * load.cpu_percent, _NOTICEABLE_PERCENT)
-    # A model that keeps a node's whole share of the CPU busy is the reason why the node waits for more.
-    is_starved = mostly_waits and load.costly_percent < _SMALL_SHARE_PERCENT
+    is_lagging = load.history_lag_ms >= _LAGGING_MS and not is_history_down
     is_costly = 2 * load.costly_percent > max(load.cpu_percent, _NOTICEABLE_PERCENT)
-    is_slow_by_itself = is_slow and 3 * load.sync_ms < load.command_ms and load.history_lag_ms < _LAGGING_MS
+    is_slow_by_itself = is_slow and 3 * load.sync_ms < load.command_ms and not is_lagging
+    # A model that uses up a node's share of the CPU is the reason why the node waits for more.
+    is_share_used = is_costly and is_busy and load.costly_percent >= _SMALL_SHARE_PERCENT
+    mostly_waits = load.cpu_wait_percent > max(2 * load.cpu_percent, _NOTICEABLE_PERCENT)
+    # A view that lags competes with its own node.
+    is_starved = load.cpu_wait_percent >= _STARVED_PERCENT and (mostly_waits or not is_lagging)
     # The log server waits for a CPU too, which looks like a slow disk.
     waited_ms = load.cpu_wait_percent * RECENT_SECONDS * 10
     is_slow_by_waiting = (is_slow or is_sync_slow) and 3 * waited_ms >= load.command_count * load.command_ms
     signs = {
-        Bottleneck.CPU_WAIT: is_starved and (load.cpu_wait_percent >= _STARVED_PERCENT or is_slow_by_waiting),
+        Bottleneck.CPU_WAIT: (is_starved or (mostly_waits and is_slow_by_waiting)) and not is_share_used,
         Bottleneck.COSTLY_MODEL: is_costly and (is_busy or is_slow_by_itself),
         Bottleneck.SLOW_DISK: is_sync_slow,
-        Bottleneck.FULL_CORE: is_busy and load.history_lag_ms < _LAGGING_MS,
-        Bottleneck.HISTORY: load.history_lag_ms >= _LAGGING_MS,
+        Bottleneck.FULL_CORE: is_busy and not is_lagging,
+        Bottleneck.HISTORY: is_lagging,
         Bottleneck.LIMIT: load.refusal_count > 0,
+        Bottleneck.HISTORY_DOWN: is_history_down,
         Bottleneck.WORKERS: load.job_wait_ms >= _LATE_JOB_MS,
         Bottleneck.UNKNOWN: is_slow,
     }
@@ -128,7 +138,7 @@ def explain_load(load: LoadPeriod, process_id: str = "", job_type: str = "") -> 
         load=load,
         lag=load.history_lag_ms / 1000,
         wait=load.job_wait_ms / 1000,
-        process=f"the process “{process_id}”" if process_id else "a process",
+        process=f"the model “{process_id}”" if process_id else "a model",
         jobs=f"Jobs of the type “{job_type}”" if job_type else "Jobs",
     )
 

@@ -52,10 +52,16 @@ class _Scrape(Collector):
 
 def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
     """Return the text format. A cluster that does not answer has its state, and no figure that could pass for zero."""
+    read = partial(query, actor, cluster, view_tokens=ViewTokens())
+    state = "running"
+    figures: list[Metric] = []
     try:
-        state, figures = "running", list(_read_figures(partial(query, actor, cluster, view_tokens=ViewTokens())))
+        # The nodes tell their load even while the history is down. During an upgrade, one may not know the route.
+        with suppress(NoView, NotFound):
+            figures += _describe_load(read("load"))
+        figures += list(_read_figures(read))
     except (ViewUnavailable, NoSlot) as error:
-        state, figures = _state_after(error, cluster), []
+        state = _state_after(error, cluster)
     backed_up_at = cluster.backed_up_at.timestamp() if cluster.backed_up_at else None
     known = [
         _by(["state"], "state", "Whether the cluster answered, or why not", {(it,): it == state for it in STATES}),
@@ -97,12 +103,12 @@ def _read_figures(read: Callable[[str], Json]) -> Iterator[Metric]:
     yield from _describe_jobs(read("job-types")["items"])
     with suppress(NoView):  # an earlier release has all the rest
         yield from _describe_capacity(read("capacity"))
-    with suppress(NoView, NotFound):  # during an upgrade, a node of the earlier release may answer
-        yield from _describe_load(read("load"))
 
 
 def _describe_load(load: Json) -> Iterator[Metric]:
     recent = load["recent"]
+    if not recent["start"]:
+        return
     for member, (name, text, divisor) in _LOAD.items():
         yield _one(name, f"{text}, in the last half minute", recent[member] / divisor)
     kinds = {(kind.value,): kind == recent["bottleneck"] for kind in Bottleneck}

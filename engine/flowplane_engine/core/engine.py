@@ -206,7 +206,7 @@ class Engine:
         return events
 
     def take_process_id(self) -> str:
-        """Return the id of the process that has run the last step, or "" if none has since the last call."""
+        """Return the id of the process or lone decision that has run last, or "" if none has since the last call."""
         process_id = self._execution.last_process_id
         self._execution.last_process_id = ""
         return process_id
@@ -458,6 +458,7 @@ class Engine:
     ) -> tuple[Decision, Evaluation, int]:
         """Evaluate a decision by its key, or else its latest version. The last result is the evaluation's key."""
         decision = self._deployments.find_decision(decision_id, decision_key)
+        self._execution.last_process_id = decision.id
         variables, types = detach_types(variables)
         given = read_dates(decode_json(variables), types or {})
         context = Context(given, self.state.now, self.state.cluster_variables.platform)

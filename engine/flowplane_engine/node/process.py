@@ -141,7 +141,7 @@ def connect_parts(
         Services(resources, serve_manual_steps(handlers, commands), entries, events, erasures),
     )
     throttle.find_lag_seconds = keeper.find_lag_seconds
-    meter = LoadMeter(node, folder.path, command_times, keeper.measure_own_lag)
+    meter = LoadMeter(node, folder.path, command_times, keeper)
     view = ViewHost(node, keeper, events, has_view=settings.has_view, audiences=audiences)
     view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     archive = CellArchive(node, versions, settings, view_data, erasures)

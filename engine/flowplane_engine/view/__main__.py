@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger("flowplane_engine.view")
 
-_NICENESS: Final = 5
+# Starts wait for a view that lags, so a much lower priority would hand the cluster's share to other programs.
+_NICENESS: Final = 1
 
 
 def load_code() -> type[ViewProcess]:

@@ -111,6 +111,7 @@ class View:
             self._forget_copies,
             cells=self.cells,
             key_sources=settings.key_sources,
+            scans=self.scans,
         )
         self.attempts = FirstAttempts(database, replicator.confirm if replicator else None)
         self.changing_sample = asyncio.Lock()

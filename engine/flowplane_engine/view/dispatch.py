@@ -121,6 +121,8 @@ async def _run(view: View, call: ClientRequest) -> Any:
     if not route.may_scan:
         return await _finish(view, _begin(view, call))
     request = _read_request(view, call, name, checks_etag=route.checks_etag)
+    if route.prepare:
+        route.prepare(request)
     return await request.scan(partial(_call_handler, route))
 
 
@@ -133,6 +135,8 @@ def _call_handler(route: Route[FeatureRequest[View]], request: FeatureRequest[Vi
 def _begin(view: View, call: ClientRequest) -> Any:
     route, name = _find_route(call)
     request = _read_request(view, call, name, checks_etag=route.checks_etag)
+    if route.prepare:
+        route.prepare(request)
     databases = [view.database]
     if not call.rest_route and view.events.exists:
         databases.append(view.events.database)

@@ -367,7 +367,8 @@ class ViewProcess:
             await _run_in_steps(keep_within_limit(view))
             short_rounds = short_rounds + 1 if is_disk_short(view) else 0
             if short_rounds >= _UPKEEPS_BEFORE_EARLY_DELETION:
-                await _run_in_steps(end_disk_shortage(view))
+                async with view.scans.pausing():
+                    await _run_in_steps(end_disk_shortage(view))
             rounds += 1
 
 

@@ -35,6 +35,7 @@ from flowplane_engine.view.history.projection import OtherLog, Projection
 from flowplane_engine.view.history.tables import database as tables
 from flowplane_engine.view.history.tables.database import HISTORY_TABLES, open_database, read_origin, transaction
 from flowplane_engine.view.history.tables.gaps import add_gap
+from flowplane_engine.view.history.tables.list_indexes import add_list_indexes
 from flowplane_engine.view.settings.replication.files import Files
 from flowplane_engine.view.settings.replication.part import Origin, write_entries
 from flowplane_engine.view.settings.replication.positions import Positions
@@ -68,7 +69,10 @@ async def open_history(settings: ViewSettings, progress: Progress) -> sqlite3.Co
             _delete(file)
             rename_durably(restored / HISTORY_COPY, file)
         shutil.rmtree(restored)
-    return open_database(file, settings.origin)
+    database = open_database(file, settings.origin)
+    # The node would end a view that does not answer meanwhile.
+    await asyncio.to_thread(add_list_indexes, file, progress.spare_bytes)
+    return database
 
 
 def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Progress) -> Iterator[None]:

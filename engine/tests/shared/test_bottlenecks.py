@@ -16,6 +16,7 @@ from flowplane_shared.load import Bottleneck, LoadPeriod, combine_days, explain_
         ("none", {"cpu_percent": 10, "costly_percent": 9, "command_ms": 10}),
         ("cpu_wait", {"cpu_percent": 8, "cpu_wait_percent": 80, "costly_percent": 7, "sync_ms": 90}),
         ("cpu_wait", {"cpu_percent": 1, "cpu_wait_percent": 8, "command_count": 30, "command_ms": 99, "sync_ms": 60}),
+        ("cpu_wait", {"cpu_percent": 50, "cpu_wait_percent": 50}),
         ("slow_disk", {"cpu_wait_percent": 8, "command_count": 900, "command_ms": 300, "sync_ms": 200}),
         ("costly_model", {"cpu_percent": 95, "costly_percent": 90, "job_wait_ms": 60_000}),
         ("costly_model", {"cpu_percent": 20, "costly_percent": 19, "command_ms": 200}),
@@ -28,7 +29,18 @@ from flowplane_shared.load import Bottleneck, LoadPeriod, combine_days, explain_
     ],
 )
 def test_the_first_sign_names_the_bottleneck(expected, figures):
-    assert find_bottleneck(LoadPeriod(**figures)) == expected
+    assert find_bottleneck(LoadPeriod(**{"command_count": 100} | figures)) == expected
+
+
+@pytest.mark.parametrize(("refusals", "expected"), [(0, "history_down"), (5, "limit")])
+def test_a_history_that_stands_still_is_not_called_slow(refusals, expected):
+    load = LoadPeriod(history_lag_ms=60_000, refusal_count=refusals)
+
+    assert find_bottleneck(load, is_history_down=True) == expected
+
+
+def test_one_slow_write_is_no_bottleneck():
+    assert find_bottleneck(LoadPeriod(command_count=1, command_ms=200, sync_ms=200), sync_count=1) == "none"
 
 
 @pytest.mark.parametrize("bottleneck", Bottleneck)

@@ -72,6 +72,23 @@ def test_concurrent_starts_wait_in_a_bounded_queue(monkeypatch, lag, size, accep
     assert max(waits) == pytest.approx(longest, abs=0.01)
 
 
+@pytest.mark.parametrize("name", ["EvaluateDecision", "ActivateJobs"])
+def test_decisions_and_polls_wait_until_the_view_has_caught_up(name):
+    lags = [2.0, 0.5]
+
+    async def answer(_request):
+        yield lags.copy()
+
+    async def call():
+        throttle = StartThrottle(knowing((ACTIVE, 0)))
+        throttle.find_lag_seconds = lambda: lags.pop(0) if lags else 0
+        handlers = throttle.wrap(defaultdict(lambda: lambda it: anext(answer(it)), ActivateJobs=answer))
+        result = handlers[name](None)
+        return await (anext(result) if name == "ActivateJobs" else result)
+
+    assert asyncio.run(call()) == []
+
+
 def test_a_view_that_does_not_advance_holds_up_nothing(monkeypatch, tmp_path):
     now, log, viewed = 0, Log(None, 1, 1000), 0
     log.size = view_lag.MAX_UNVIEWED_BYTES

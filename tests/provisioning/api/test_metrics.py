@@ -6,6 +6,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from common.pools.errors import NoSlot, ShareUsedUp
+from embedded.http_client import wait_for
 from provisioning import services
 from provisioning.models import Cluster
 from tenants import tokens
@@ -55,6 +56,7 @@ def test_a_running_cluster_has_its_figures(client, cluster, view_engine):
     for process in ("orders0", "orders0", "odd"):
         view_engine.start(process)
     view_engine.fail_job("orders0")
+    wait_for(lambda: view_engine.request("GET", "/view/v1/load").json()["periods"] or None, seconds=60, what="A sample")
     values = scrape(client)
     expected = {
         ("state", "running"): 1,
@@ -69,7 +71,7 @@ def test_a_running_cluster_has_its_figures(client, cluster, view_engine):
     assert values["node_memory_bytes",] > 0
     assert sum(value for key, value in values.items() if key[0] == "bottleneck") == 1
     Cluster.objects.update(release="1.6.0")
-    # The costliest processes appear only with the node's first sample.
+    # The costliest processes appear only with a later sample.
     lost = {key[0] for key in values.keys() - scrape(client).keys()} - {"process_cpu_seconds"}
     assert lost >= OF_LOAD
     assert {name[:5] for name in lost - OF_LOAD} == {"node_", "info"}

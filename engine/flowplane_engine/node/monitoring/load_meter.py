@@ -18,11 +18,11 @@ from flowplane_engine.support.durations import read_cpu_wait_seconds
 from flowplane_shared.load import RECENT_SECONDS, LoadPeriod, combine_loads, find_bottleneck, list_starts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from pathlib import Path
 
     from flowplane_engine.node.monitoring.command_times import CommandTimes
     from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.view_host.view_keeper import ViewKeeper
 
 _RECENT_SAMPLES: Final = 6
 SAMPLE_SECONDS: Final = RECENT_SECONDS / _RECENT_SAMPLES
@@ -54,10 +54,10 @@ class _Sample(NamedTuple):
 class LoadMeter:
     """Keeps `load` up to date."""
 
-    def __init__(self, node: Node, folder: Path, commands: CommandTimes, read_lag: Callable[[], float]) -> None:
-        """`read_lag` returns the seconds by which this node's view is behind, if clients read it."""
+    def __init__(self, node: Node, folder: Path, commands: CommandTimes, keeper: ViewKeeper) -> None:
         self.commands = commands
-        self.read_lag = read_lag
+        self.read_lag = keeper.measure_own_lag
+        self._keeper = keeper
         self.costs = [replica.partition.costs for replica in node.replicas.values()]
         self.load = NodeLoad()
         self._node = node
@@ -143,7 +143,8 @@ class LoadMeter:
             history_lag_ms=round(1000 * sum(sample.lag_seconds for sample in self._samples) / _RECENT_SAMPLES),
             job_wait_ms=round(1000 * job_seconds),
         )
-        return replace(recent, bottleneck=find_bottleneck(recent))
+        bottleneck = find_bottleneck(recent, sync_count=sums.syncs, is_history_down=self._keeper.is_history_down())
+        return replace(recent, bottleneck=bottleneck)
 
     def _add_to_day(self, sample: _Sample) -> None:
         load = self.load

@@ -21,19 +21,22 @@ _PRECISION: Final = 0.01
 class HistoryLag:
     """The age of the oldest record that this node's view has not stored."""
 
-    def __init__(self, read_ends: Callable[[], dict[int, int]]) -> None:
-        """`read_ends` returns the last position of each partition's log."""
+    def __init__(self, read_ends: Callable[[], int]) -> None:
+        """`read_ends` returns the sum of the logs' last positions.
+
+        The view reads one log after the other, so only the sum shows its progress evenly.
+        """
         self._read_ends = read_ends
-        self._marks: deque[tuple[float, dict[int, int]]] = deque()
-        self._positions: dict[int, int] = {}
+        self._marks: deque[tuple[float, int]] = deque()
+        self._position = 0
         self._is_following = False
         self._advanced_at = 0.0
 
     def follow(self, stored: Stored) -> None:
         """Take a report of the view, or an empty one when its process has ended."""
         self._is_following = stored.state in ("current", "behind")
-        if stored.positions and stored.positions != self._positions:
-            self._positions = stored.positions
+        if stored.positions and sum(stored.positions.values()) != self._position:
+            self._position = sum(stored.positions.values())
             self._advanced_at = time.monotonic()
 
     def measure(self) -> float:
@@ -41,10 +44,10 @@ class HistoryLag:
         now = time.monotonic()
         marks = self._marks
         ends = self._read_ends()
-        if self._has_stored(ends):
+        if self._position >= ends:
             marks.clear()
             return 0.0
-        while marks and self._has_stored(marks[0][1]):
+        while marks and self._position >= marks[0][1]:
             marks.popleft()
         if not marks or now - marks[-1][0] > max(_MIN_SPACING_SECONDS, _PRECISION * (now - marks[0][0])):
             marks.append((now, ends))
@@ -57,6 +60,3 @@ class HistoryLag:
         if is_stuck or not self._is_following:
             return 0.0
         return seconds
-
-    def _has_stored(self, ends: dict[int, int]) -> bool:
-        return all(self._positions.get(partition, 0) >= end for partition, end in ends.items())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import ExitStack, asynccontextmanager, suppress
+from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
@@ -30,8 +30,6 @@ from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
-
     from flowplane_engine.node.gateway.access.audiences import Audiences
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
@@ -39,8 +37,8 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host.view_election import Election
 
 _MAX_REQUESTS: Final = 32
-# A search gives up its place after this long, so that those which wait for their scans do not keep others out.
-_PLACE_SECONDS: Final = 0.25
+# The view shares its time fairly among the searches that it has, whereas those beyond this wait in one line.
+_MAX_SEARCHES: Final = 512
 # The first cell has the webhooks and the sender keys.
 _SENDERS_TOPIC: Final = "senders"
 # A timeout is an OSError.
@@ -60,7 +58,7 @@ class ViewHost:
         self._has_view = has_view
         self.audiences = audiences
         self._requests = 0
-        self._searches = asyncio.Semaphore(_MAX_REQUESTS)
+        self._searches = asyncio.Semaphore(_MAX_SEARCHES)
         self._intake = EventIntake(events.append, self._count_events)
         self._growth = GrowthHold(node, keeper, has_view=has_view)
         node.cells.serve(_SENDERS_TOPIC, self._serve_sender)
@@ -191,7 +189,7 @@ class ViewHost:
             return messages.read_response(await self._ask_active(call))
         if call.rest_route:
             # An application's bursts wait in a queue of their own, so that they do not block the console.
-            async with asyncio.timeout(2 * RESPONSE_SECONDS), self._taking_place():
+            async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
                 return read_any_response(call, await self._ask_active(call))
         if call.brings_events:
             if self._node.layout.is_cluster:
@@ -210,15 +208,6 @@ class ViewHost:
             return read_any_response(call, await self._ask_active(call))
         finally:
             self._requests -= 1
-
-    @asynccontextmanager
-    async def _taking_place(self) -> AsyncIterator[None]:
-        await self._searches.acquire()
-        with ExitStack() as place:
-            place.callback(self._searches.release)
-            timer = asyncio.get_running_loop().call_later(_PLACE_SECONDS, place.close)
-            place.callback(timer.cancel)
-            yield
 
     async def _ask_first_cell(self, request: InboundRequest | ReadSenderKeys) -> bytes:
         return await self._node.cells.ask_cell(

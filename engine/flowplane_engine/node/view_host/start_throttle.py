@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import contextmanager, suppress
+from contextlib import aclosing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -19,7 +19,7 @@ from flowplane_engine.node.view_host.start_pace import StartPace
 from flowplane_engine.protocol.roles import Fitness
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterator
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
@@ -33,6 +33,11 @@ _TENFOLD_LAG: Final = 0.1
 # At this lag, starts are refused. The rest of the log that is kept for the view is for the running instances.
 _REFUSING_LAG: Final = 0.9
 _MAX_WAIT_SECONDS: Final = 5.0
+# This is longer than a view takes to count as stuck, and shorter than the usual timeout of clients.
+_MAX_PACED_SECONDS: Final = 8.0
+# From this lag on, slower starts are not enough. Other work then waits a little too, but is never refused.
+_YIELDING_SECONDS: Final = 1.5
+_MAX_YIELD_SECONDS: Final = 3.0
 # At most half of a connection's calls wait, so that it can still complete jobs. A large request takes several places.
 _MAX_WAITING: Final = 500
 _PLACE_BYTES: Final = 32 * 1024
@@ -85,7 +90,31 @@ class StartThrottle:
             "CorrelateMessage": self._is_start_message,
             "BroadcastSignal": self._is_start_signal,
         }
-        return {**handlers, **{name: partial(self._call, handlers[name], rule) for name, rule in rules.items()}}
+        wrapped = {**handlers, **{name: partial(self._call, handlers[name], rule) for name, rule in rules.items()}}
+        return wrapped | {
+            "EvaluateDecision": partial(self._call_after_view, handlers["EvaluateDecision"]),
+            "ActivateJobs": partial(self._poll, handlers["ActivateJobs"]),
+            "YieldToView": self._yield_to_view,
+        }
+
+    async def _yield_to_view(self, request: Any) -> None:
+        if self._pace.measure_excess() <= _YIELDING_SECONDS or self._waiting >= _MAX_WAITING:
+            return
+        deadline = time.monotonic() + _MAX_YIELD_SECONDS
+        with self._taking_places(request):
+            while self._pace.measure_excess() > _YIELDING_SECONDS and time.monotonic() < deadline:
+                await asyncio.sleep(_CHECK_SECONDS)
+
+    async def _call_after_view(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
+        await self._yield_to_view(request)
+        return await handler(request)
+
+    async def _poll(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
+        """The wait comes before the activation, so that it takes nothing from a job's timeout."""
+        await self._yield_to_view(request)
+        async with aclosing(handler(request)) as responses:
+            async for response in responses:
+                yield response
 
     def _is_start_message(self, request: Any) -> bool:
         return any(state.message_starts.get(request.name) for state in self._node.list_states())
@@ -101,7 +130,7 @@ class StartThrottle:
         self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any
     ) -> Awaitable[Any]:
         if not starts(request):
-            return handler(request)
+            return self._call_after_view(handler, request)
         if (now := time.monotonic()) >= self._next_check_at:
             self._lag = max(find_deciding_lag(self._node), _find_remote_lag(self._node, _LAG_FACT))
             self._next_check_at = now + _CHECK_SECONDS
@@ -113,14 +142,14 @@ class StartThrottle:
         return handler(request)
 
     async def _call_in_turn(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
-        has_turn = False
         if self._waiting < _MAX_WAITING:
-            with self._taking_places(request), suppress(TimeoutError):
-                async with asyncio.timeout(_MAX_WAIT_SECONDS):
-                    await self._pace.wait_for_turn()
-                    has_turn = True
-        # Up to this lag, reads still succeed, and the view may just as well hang.
-        if not has_turn and self._pace.lag_seconds > STUCK_SECONDS:
+            try:
+                with self._taking_places(request):
+                    await asyncio.wait_for(self._pace.wait_for_turn(), _MAX_PACED_SECONDS)
+            except TimeoutError:
+                raise Overloaded(_REFUSAL) from None
+        # A view that may hang must stop no start.
+        elif self._pace.measure_excess() > (_YIELDING_SECONDS if self._pace.is_view_working else STUCK_SECONDS):
             raise Overloaded(_REFUSAL)
         self._pace.count_start()
         return await handler(request)
@@ -137,7 +166,7 @@ class StartThrottle:
 
     @contextmanager
     def _taking_places(self, request: Any) -> Iterator[None]:
-        places = 1 + len(getattr(request, "request", request).variables) // _PLACE_BYTES
+        places = 1 + len(getattr(getattr(request, "request", request), "variables", "")) // _PLACE_BYTES
         self._waiting += places
         try:
             yield

@@ -99,7 +99,7 @@ def _start_process(settings: str, connection: socket.socket) -> ChildProcess:
 class ViewChild:
     """The view's process.
 
-    Of the engine's commands, only the starts of instances ever wait for the view (`node.view_host.start_throttle`).
+    Of the engine's commands, only those that bring new work ever wait for the view (`node.view_host.start_throttle`).
 
     Attributes:
         stored: its last report.
@@ -112,7 +112,7 @@ class ViewChild:
 
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
-        self.lag = HistoryLag(lambda: {replica.id: replica.log.last_position for replica in node.replicas.values()})
+        self.lag = HistoryLag(lambda: sum(replica.log.last_position for replica in node.replicas.values()))
         self.is_active = not node.layout.is_cluster
         self.has_current_standby = False
         self.has_peer_with_room = False

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.view_host.checkpoints import Checkpoints
+from flowplane_engine.node.view_host.history_lag import STUCK_SECONDS
 from flowplane_engine.node.view_host.view_child import Services, ViewChild
 from flowplane_engine.node.view_host.view_election import Election
 from flowplane_engine.protocol import messages
@@ -121,10 +122,15 @@ class ViewKeeper:
         return max((report.lag_ms for report in self._node.list_peer_views().values() if report), default=0) / 1000
 
     def measure_own_lag(self) -> float:
-        """Return the seconds by which this node's view is behind, or 0 if no client reads it."""
-        if self.is_here and self._is_needed and self.child.is_active:
+        """Return the seconds by which this node's view is behind, or 0 if clients read another one."""
+        is_other_active = any(report and report.is_active for report in self._node.list_peer_views().values())
+        if self.is_here and self._is_needed and not is_other_active:
             return self.child.lag.measure()
         return 0.0
+
+    def is_history_down(self) -> bool:
+        """Return whether records have waited for a while, and no view that clients could read is storing them."""
+        return self.measure_own_lag() > STUCK_SECONDS and not self.child.lag.measure_curable()
 
     def wake(self) -> None:
         """Start the view, unless it runs."""

@@ -157,6 +157,7 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
         reveals_secret: no later response has that secret, so the change does not begin while a cell is missing.
         may_scan: the handler only reads `request.database` and awaits nothing. If it overruns its turn, it runs again
             in another thread.
+        prepare: runs before the view's handler, in the view's own thread and without a time limit.
         own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
         checks_etag: the handler honours `If-Match`.
         proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
@@ -171,6 +172,7 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     changes_all_cells: bool = False
     reveals_secret: bool = False
     may_scan: bool = False
+    prepare: Callable[[_Request_contra], None] | None = None
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK

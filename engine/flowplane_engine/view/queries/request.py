@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.stalls.finder import StallFinder
     from flowplane_engine.view.stalls.stall import Stall
 
+_MEMBER: Final = re.compile(rb'"(\w+)" ?:')
 # A proxy that compresses a response makes its tag weak, or appends the encoding.
 _ETAG: Final = re.compile(r'(?:W/)?"([^"]*?)(?:-+(?:gzip|br|zstd|deflate))?"')
 
@@ -121,7 +122,10 @@ class FeatureRequest(Request, Generic[_View_co]):
 
     async def scan(self, read: Callable[[Self], _Result]) -> _Result:
         """Run a function that only reads `database`, in another thread if it overruns its turn. Raises `Refused`."""
-        return await self.view.scans.run(lambda reader: read(replace(self, reader=reader)))
+        route = self.call and (self.call.rest_route or self.call.path.partition("/")[0])
+        # Requests that differ only in their values are one kind.
+        kind = route, *self.parameters, *_MEMBER.findall(self.body[:1000])
+        return await self.view.scans.run(lambda reader: read(replace(self, reader=reader)), kind)
 
     def run_in_turn(self, read: Callable[[Self], _Result]) -> _Result:
         """Run the part of a scan that needs the view's own thread, as the stalls and their temporary tables do."""

@@ -7,26 +7,28 @@ import sqlite3
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.support.fair_lock import FairLock
 from flowplane_engine.view.history.tables.database import connect_reader
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import AsyncIterator, Callable, Hashable, Iterator
 
 _Result = TypeVar("_Result")
 
-# Both are CPU times, so that a busy machine makes an answer slow, but not impossible.
+# These are CPU times, so that a busy machine makes an answer slow, but not impossible.
 _TURN_SECONDS: Final = 0.025
+_SHORT_SCAN_SECONDS: Final = 0.25
 _MAX_SECONDS: Final = 3.0
 _STEPS_BETWEEN_CHECKS: Final = 5000
-# In the second thread, each check has to wait for the interpreter's lock.
+# In another thread, each check has to wait for the interpreter's lock.
 _STEPS_BETWEEN_SCAN_CHECKS: Final = 200_000
-# An erasure can only empty the write-ahead log while nobody reads, so a pause follows each scan.
-_PAUSE_SHARE: Final = 0.1
+# Each holds one of the node's places, and a longer line could hardly be served before its deadlines.
+_MAX_LONG_SCANS: Final = 16
 _RESPONSE_SECONDS: Final = 10.0
 
 
@@ -62,35 +64,49 @@ def _interrupting(databases: tuple[sqlite3.Connection, ...], is_over: Callable[[
 
 
 class Scans:
-    """Runs the queries that have overrun their turn, one at a time, in a second thread."""
+    """Gives a query up to three attempts: a turn of the view's thread, a short scan, and a long scan.
+
+    Each stage runs one query at a time, and alternates between their kinds. So a query never waits for a longer one.
+    """
 
     _loop: asyncio.AbstractEventLoop
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
         (self._file,) = database.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
-        self._thread = ThreadPoolExecutor(1, "scan")
-        self._running = asyncio.Lock()
-        self._paused_until = 0.0
+        self._threads = ThreadPoolExecutor(2, "scan")
+        self._turns = FairLock()
+        self._short_scans = FairLock()
+        self._long_scans = FairLock()
 
-    async def run(self, read: Callable[[sqlite3.Connection], _Result]) -> _Result:
-        """Return the result of a function that only reads, and that may be called twice. Raises `TooBroad`."""
+    async def run(self, read: Callable[[sqlite3.Connection], _Result], kind: Hashable = "") -> _Result:
+        """Return the result of a function that only reads, and that may be called again. Raises `Refused`."""
         if not self._file:
             # A database in memory has no second connection.
             return self._read_in_turn(read)
-        with suppress(TooBroad), limiting_time(self._database, seconds=_TURN_SECONDS):
-            return read(self._database)
         self._loop = asyncio.get_running_loop()
-        async with self._running:
-            await asyncio.sleep(self._paused_until - time.monotonic())
-            # Otherwise, scans that follow each other would let the write-ahead log grow without end.
-            with suppress(sqlite3.OperationalError):
-                self._database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
-            is_abandoned = threading.Event()
-            try:
-                return await self._loop.run_in_executor(self._thread, self._scan, read, is_abandoned)
-            finally:
-                is_abandoned.set()
+        async with self._turns.holding(kind):
+            # Queries that have woken together must line up here, or all would run in one turn of the loop.
+            await asyncio.sleep(0)
+            with suppress(TooBroad), limiting_time(self._database, seconds=_TURN_SECONDS):
+                return read(self._database)
+        async with self._short_scans.holding(kind):
+            self._empty_log()
+            with suppress(TooBroad):
+                return await self._scan_in_thread(read, _SHORT_SCAN_SECONDS)
+        if self._long_scans.count_users() >= _MAX_LONG_SCANS:
+            detail = "Too many broad searches are running. Narrow this one down, or try again soon."
+            raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+        async with self._long_scans.holding(kind):
+            async with self._short_scans.holding(None):
+                self._empty_log()
+            return await self._scan_in_thread(read, _MAX_SECONDS)
+
+    @asynccontextmanager
+    async def pausing(self) -> AsyncIterator[None]:
+        """Run no scan during the block. The file cannot shrink or be rewritten while one reads it."""
+        async with self._long_scans.holding(None), self._short_scans.holding(None):
+            yield
 
     def call_back(self, read: Callable[[sqlite3.Connection], _Result]) -> _Result:
         """From a scan, run a function in the view's own thread and with its connection."""
@@ -104,18 +120,28 @@ class Scans:
         with limiting_time(self._database):
             return read(self._database)
 
-    def _scan(self, read: Callable[[sqlite3.Connection], _Result], is_abandoned: threading.Event) -> _Result:
-        began_at = time.thread_time()
+    def _empty_log(self) -> None:
+        """Scans that follow each other would otherwise let the write-ahead log grow without end."""
+        with suppress(sqlite3.OperationalError):
+            self._database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
 
-        def is_over() -> bool:
-            return is_abandoned.is_set() or time.thread_time() - began_at > _MAX_SECONDS
+    async def _scan_in_thread(self, read: Callable[[sqlite3.Connection], _Result], seconds: float) -> _Result:
+        is_abandoned = threading.Event()
 
-        try:
+        def scan() -> _Result:
+            deadline = time.thread_time() + seconds
+
+            def is_over() -> bool:
+                return is_abandoned.is_set() or time.thread_time() > deadline
+
             # A connection that stayed open would keep memory, and pages of erased data.
             with closing(connect_reader(self._file)) as reader:
                 # A page, its total and its items must come from one state.
                 reader.execute("BEGIN")
                 with _interrupting((reader,), is_over, _STEPS_BETWEEN_SCAN_CHECKS):
                     return read(reader)
+
+        try:
+            return await self._loop.run_in_executor(self._threads, scan)
         finally:
-            self._paused_until = time.monotonic() + _PAUSE_SHARE * (time.thread_time() - began_at)
+            is_abandoned.set()

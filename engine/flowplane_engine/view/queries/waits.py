@@ -9,7 +9,7 @@ from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
-from flowplane_engine.view.history.calls import INCIDENT_MARKS
+from flowplane_engine.view.history.calls import INCIDENT_MARKS, RUNNING_BELOW
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.view.queries import parameters, schemas
@@ -40,6 +40,7 @@ FROM incidents i {JOIN_PLACE.format(step="i.step")} WHERE i.key = ?"""
 _IS_SHOWN_AT: Final = f"""key IN (
 SELECT incident FROM {INCIDENT_MARKS} m CROSS JOIN steps s ON s.id = m.step
 WHERE ? IN ('', s.process_id) AND ? IN ('', s.element_id) AND coalesce(m.instance = ?, 1))"""
+_IS_IN_TREE: Final = f"instance IN (SELECT ? UNION ALL SELECT called FROM {RUNNING_BELOW.format('?')})"
 _WAIT: Final = f"""
 SELECT w.key, w.instance AS instance_key, {PLACE}, w.since AS since_at, {{}}
 FROM waits w {JOIN_PLACE.format(step="w.step")} LEFT JOIN elements e ON e.key = w.owner
@@ -80,7 +81,10 @@ def list_incidents(request: ViewRequest, query: parameters.FailureQuery) -> Page
     """
     listing = Listing("incidents", ("raised_at", "key"), is_descending=True, conditions=["ended_at IS NULL"])
     listing.filter("contains_text(message, ?)", query.message)
-    if query.process or query.element or query.instance is not None:
+    if query.instance is not None and not (query.process or query.element):
+        listing.table += " INDEXED BY incidents_by_instance"
+        listing.require(_IS_IN_TREE, query.instance, query.instance)
+    elif query.process or query.element:
         listing.require(_IS_SHOWN_AT, query.process, query.element, query.instance)
     page: Page[schemas.Incident] = listing.read(request.database, query, _INCIDENT)
     show_business_keys(request, page["items"])

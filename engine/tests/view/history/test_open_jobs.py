@@ -1,7 +1,11 @@
 """The queue of open jobs follows the jobs, also in a history that an earlier release has written."""
 
+from contextlib import closing
+
 import pytest
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
+from flowplane_engine.view.history.tables.database import open_database
+from flowplane_engine.view.history.tables.list_indexes import add_list_indexes
 from flowplane_engine.view.history.tables.migrations import migrate
 from tests.languages.bpmn.build import job_priority, process, service_task, start
 from tests.view.scenario import ViewScenario
@@ -11,6 +15,8 @@ from tests.view.scenario import ViewScenario
 def test_a_fetch_finds_the_ready_jobs_by_priority(source):
     scenario = ViewScenario(process(start(), service_task("pay", extensions=job_priority("=rank"))))
     scenario.is_following = source != "snapshot"
+    if source != "upgrade":
+        scenario.read("GET /external-task/count")
     jobs = {}
     for rank in (1, 9, 5, 8, 7):
         scenario.start({"rank": rank})
@@ -30,3 +36,13 @@ def test_a_fetch_finds_the_ready_jobs_by_priority(source):
 
     assert [it["key"] for it in found] == [jobs[7], jobs[5], jobs[1]]
     assert scenario.read("GET /external-task/count") == {"count": 4}
+
+
+@pytest.mark.parametrize(("spare_bytes", "count"), [(0, 0), (2**20, 1)])
+def test_an_earlier_history_gets_an_index_only_if_the_disk_has_room(tmp_path, spare_bytes, count):
+    with closing(open_database(tmp_path / "view.db")) as database:
+        database.executescript("DROP INDEX elements_by_start; INSERT INTO elements (key) VALUES (1)")
+
+        add_list_indexes(tmp_path / "view.db", spare_bytes)
+
+        assert len(database.execute("SELECT 1 FROM sqlite_master WHERE name = 'elements_by_start'").fetchall()) == count

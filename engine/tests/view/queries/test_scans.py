@@ -42,6 +42,45 @@ def test_others_write_and_read_during_a_scan_which_sees_one_state(database):
     assert asyncio.run(work_beside_scan()) == ((1,), (0,))
 
 
+def test_a_burst_of_one_kind_holds_up_another_kind_once(database):
+    order = []
+
+    async def ask_together():
+        runner = scans.Scans(database)
+        await asyncio.gather(*(runner.run(lambda _, kind=kind: order.append(kind), kind) for kind in "a" * 50 + "b"))
+
+    asyncio.run(ask_together())
+
+    assert order.index("b") == 1
+
+
+def test_a_short_scan_passes_a_long_one_and_a_pause_waits_for_it(database, monkeypatch):
+    monkeypatch.setattr(scans, "_SHORT_SCAN_SECONDS", 0.01)
+    has_begun, may_end = threading.Event(), threading.Event()
+    statements, order = [ENDLESS, ENDLESS, COUNT], []
+
+    def scan_long(reader):
+        reader.execute(statements.pop(0)).fetchall()
+        has_begun.set()
+        may_end.wait(60)
+        order.append("long")
+
+    async def work_beside_scan():
+        runner = scans.Scans(database)
+        scanning = asyncio.create_task(runner.run(scan_long))
+        await asyncio.to_thread(has_begun.wait, 60)
+        await runner.run(lambda reader: reader.execute(ENDLESS if reader is database else COUNT).fetchall())
+        order.append("short")
+        asyncio.get_running_loop().call_soon(may_end.set)
+        async with runner.pausing():
+            order.append("pause")
+        await scanning
+
+    asyncio.run(work_beside_scan())
+
+    assert order == ["short", "long", "pause"]
+
+
 def test_an_endless_scan_is_refused(database, monkeypatch):
     monkeypatch.setattr(scans, "_MAX_SECONDS", 0.01)
 

@@ -1,20 +1,33 @@
-"""Starts instances without a pause while the node and its view share one core, and reads the history meanwhile."""
+"""Sends work without a pause while the node and its view share one core, and reads the history meanwhile."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator
-from typing import Any
+from collections.abc import AsyncIterator, Awaitable, Callable
+from functools import partial
+from statistics import mean
+from typing import Any, NamedTuple
 
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.workloads.bench import Bench
-from tools.bench.engine_inside.workloads.models import call, for_each_item, make_order, process, script_task
-from tools.bench.engine_inside.workloads.target import CALLERS, Target
+from tools.bench.engine_inside.workloads.models import (
+    call,
+    decision_table,
+    for_each_item,
+    make_order,
+    process,
+    script_task,
+    service_task,
+)
+from tools.bench.engine_inside.workloads.target import CALLERS, Target, for_each
 from tools.bench.support.sizes import sized
 
-_SECONDS = sized(20, tiny=1)
+_SECONDS = sized(12, tiny=1)
+_ROUNDS = sized(2, tiny=1)
+_BACKLOG = sized(3000, tiny=10)
+_ORDER = make_order(1)
 _READS: list[tuple[str, str, Any]] = [
     ("POST", "v2/user-tasks/search", {}),
     ("GET", "engine-rest/task?assignee=ada", None),
@@ -22,50 +35,72 @@ _READS: list[tuple[str, str, Any]] = [
 ]
 
 
+class _Result(NamedTuple):
+    rate: float
+    longest_read: float
+
+
 async def measure_saturation(bench: Bench) -> AsyncIterator[Figure]:
     """Each of the reads waits until the history has all earlier commands, so its duration is at least the lag."""
-    async with bench.running_both() as (own, earlier):
-        rate, lag = await _saturate(own)
-        sustained, earlier_lag = await _saturate(earlier)
-    yield Figure("the longest read on a saturated core", lag, 2, "s", f"the earlier release has {earlier_lag:.1f} s")
-    method = f"{rate:,.0f} a second against {sustained:,.0f}, each until the history has them all"
-    yield Figure(
-        "starts on that core, against the earlier release, which does not pace them",
-        rate / sustained,
-        0.8,
-        "x",
-        method,
-        is_at_most=False,
-    )
+    async with bench.running_both() as targets:
+        for target in targets:
+            await _prepare(target)
+        rounds = [[await _saturate(target, _start) for target in targets] for _ in range(_ROUNDS)]
+        own, earlier = zip(*rounds, strict=True)
+        remark = f"the earlier release has {max(it.longest_read for it in earlier):.1f} s"
+        yield Figure("the longest read on a saturated core", max(it.longest_read for it in own), 2, "s", remark)
+        rate, sustained = (mean(it.rate for it in results) for results in (own, earlier))
+        method = f"{rate:,.0f} a second against {sustained:,.0f}, each until the history has them all"
+        what = "starts on that core, against the earlier release, which does not pace them"
+        yield Figure(what, rate / sustained, 0.8, "x", method, is_at_most=False)
+        await for_each(partial(targets[0].start, "queued"), [_ORDER] * _BACKLOG)
+        for name, work in (("workers drain a backlog", _drain), ("clients evaluate decisions", _decide)):
+            await targets[0].settle()
+            result = await _saturate(targets[0], work)
+            yield Figure(f"the longest read while {name}", result.longest_read, 2, "s", f"{result.rate:,.0f} a second")
 
 
-async def _saturate(target: Target) -> tuple[float, float]:
-    """Return the instances that were started and stored in a second, and the seconds of the longest read."""
-    await target.deploy(
-        {
-            "part.bpmn": process("part", script_task("1 + 1")),
-            "busy.bpmn": process("busy", call("part", for_each_item("[1, 2, 3, 4, 5]"))),
-        }
-    )
+async def _prepare(target: Target) -> None:
+    calls = call("part", for_each_item("[1, 2, 3, 4, 5]"))
+    models = {"part": [script_task("1 + 1")], "busy": [calls], "queued": [service_task("first"), calls]}
+    await target.deploy({f"{name}.bpmn": process(name, *steps) for name, steps in models.items()})
+    await target.deploy({"rate.dmn": decision_table("rate", ["weight"], [["1"]])})
     for pid in (target.leader.list_processes()[0], *target.leader.list_view()):
         os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})
+
+
+async def _start(target: Target) -> bool:
+    return bool(await target.start("busy", _ORDER))
+
+
+async def _decide(target: Target) -> bool:
+    content = {"decisionDefinitionId": "rate", "variables": {"weight": 1}}
+    return bool(await target.request("POST", "v2/decision-definitions/evaluation", content))
+
+
+async def _drain(target: Target) -> bool:
+    poll = {"type": "first", "timeout": 600_000, "maxJobsToActivate": 1, "requestTimeout": 500}
+    jobs = (await target.client.post("v2/jobs/activation", poll))["jobs"]
+    for job in jobs:
+        await target.request("POST", f"v2/jobs/{job['jobKey']}/completion", {})
+    return bool(jobs)
+
+
+async def _saturate(target: Target, work: Callable[[Target], Awaitable[bool]]) -> _Result:
     began_at = time.monotonic()
-    order = make_order(1)
+    successes = []
     durations = []
 
-    async def start() -> int:
-        count = 0
+    async def repeat() -> None:
         while time.monotonic() < began_at + _SECONDS:
-            count += bool(await target.start("busy", order))
-        return count
+            successes.append(await work(target))
 
-    async def read(method: str, path: str, body: Any) -> int:
+    async def read(method: str, path: str, body: Any) -> None:
         while (asked_at := time.monotonic()) < began_at + _SECONDS:
             await target.request(method, path, body)
             durations.append(time.monotonic() - asked_at)
             await asyncio.sleep(0.5)
-        return 0
 
-    counts = await asyncio.gather(*(start() for _ in range(CALLERS)), *(read(*request) for request in _READS))
+    await asyncio.gather(*(repeat() for _ in range(CALLERS)), *(read(*request) for request in _READS))
     await target.settle()
-    return sum(counts) / (time.monotonic() - began_at), max(durations)
+    return _Result(sum(successes) / (time.monotonic() - began_at), max(durations))

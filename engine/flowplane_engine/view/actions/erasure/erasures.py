@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
+    from flowplane_engine.view.queries.scans import Scans
     from flowplane_engine.view.settings.store import SettingsStore
 
 logger = logging.getLogger(__name__)
@@ -70,6 +71,7 @@ class Erasures:
         forget_copies: Callable[[], None],
         *,
         cells: CellViews,
+        scans: Scans,
         key_sources: frozenset[str],
     ) -> None:
         """`forget_copies` drops what other parts keep of deleted rows."""
@@ -83,6 +85,7 @@ class Erasures:
         self._cells = cells
         self._cleanings = Cleanings(cells, node)
         self._database = database
+        self._scans = scans
         self._follower = follower
         self._events = events
         self._store = store
@@ -236,7 +239,7 @@ class Erasures:
         self._note(
             [it.id for it in self.entries.values() if it.id in erased and not it.erased_at], erased_at=read_wall_ms()
         )
-        if not self._is_applied(mark) and time.monotonic() >= self._rests_until and self._rewrite_files():
+        if not self._is_applied(mark) and time.monotonic() >= self._rests_until and await self._rewrite_files():
             self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
             if not self.is_active:
                 # A standby that only was late must not reopen them when it takes over.
@@ -281,11 +284,12 @@ class Erasures:
         self._note(search.conflicts, has_key_conflict=True)
         return is_done
 
-    def _rewrite_files(self) -> bool:
-        started_at = time.monotonic()
-        spare_bytes = self._follower.progress.spare_bytes
-        files = [self._database, *([self._events.database] if self._events.exists else [])]
-        is_done = all(rewrite_file(it, spare_bytes) for it in files)
+    async def _rewrite_files(self) -> bool:
+        async with self._scans.pausing():
+            started_at = time.monotonic()
+            spare_bytes = self._follower.progress.spare_bytes
+            files = [self._database, *([self._events.database] if self._events.exists else [])]
+            is_done = all(rewrite_file(it, spare_bytes) for it in files)
         rest = _REST_FACTOR * (time.monotonic() - started_at)
         self._rests_until = time.monotonic() + (rest if is_done else max(rest, _MAX_PAUSE_SECONDS))
         self._obstacle = "" if is_done else _NOT_REWRITTEN

@@ -5,7 +5,6 @@ The tables are defined as release 1.6.0 has them. Every change belongs in `migra
 
 from __future__ import annotations
 
-import shutil
 import sqlite3
 from contextlib import contextmanager
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.tables import sum_tables
+from flowplane_engine.view.history.tables.list_indexes import LIST_INDEXES
 from flowplane_engine.view.history.tables.migrations import ADDED_TABLES, migrate
 from flowplane_engine.view.history.tables.shared_values import INDEXED_LENGTH
 from flowplane_engine.view.history.tables.topics import hash_key
@@ -151,23 +151,9 @@ def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connecti
     if stored is None or origin not in (None, stored):
         clear_tables(database)
         write_origin(database, origin or "")
-    folder = Path(file).parent
-    has_room = shutil.disk_usage(folder).free > measure_bytes(database)[0] // 2
-    with _sorting_on_disk(database, folder), transaction(database):
-        migrate(database, has_room=has_room)
+    with transaction(database):
+        migrate(database)
     return database
-
-
-@contextmanager
-def _sorting_on_disk(database: sqlite3.Connection, folder: Path) -> Iterator[None]:
-    """The rows of a new index may not fit into memory. Each change of these settings drops the temporary tables."""
-    quoted = str(folder).replace("'", "''")
-    database.executescript(f"PRAGMA temp_store = FILE; PRAGMA temp_store_directory = '{quoted}';")
-    try:
-        yield
-    finally:
-        database.execute("PRAGMA temp_store_directory = ''")
-    database.executescript(_SETTINGS)
 
 
 def read_origin(database: sqlite3.Connection) -> str | None:
@@ -214,6 +200,8 @@ def clear_tables(database: sqlite3.Connection, *, keeps_sums: bool = False) -> N
         for name in (*TRACE_TABLES, "tree_sizes"):
             database.execute(f"DELETE FROM {name}")
         migrate(database, kept_tables)
+        for name, columns in LIST_INDEXES.items():
+            database.execute(f"CREATE INDEX {name} ON {columns}")
     shrink_file(database)
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.view.history.tables import (
-    list_tables,
+    open_jobs,
     search_tables,
     shared_values,
     step_tables,
@@ -49,13 +49,11 @@ class Migration:
         tables: the columns of each new table.
         element_columns: the type of each new column of `elements`.
         statements: these run last, to add indexes or fill rows.
-        needs_room: it only speeds up reads, and waits for a start at which the disk has room for it.
     """
 
     tables: dict[str, str] = field(default_factory=dict)
     element_columns: dict[str, str] = field(default_factory=dict)
     statements: tuple[str, ...] = ()
-    needs_room: bool = False
 
 
 MIGRATIONS: Final = {
@@ -149,8 +147,7 @@ MIGRATIONS: Final = {
     ),
     # `taken_at`: when the present worker or assignee took the element's job or task. 0 and null say that none has.
     21: Migration(sum_tables.TABLES, {"taken_at": "INT"}, sum_tables.STATEMENTS),
-    50: Migration(list_tables.TABLES, statements=list_tables.STATEMENTS),
-    51: Migration(statements=(list_tables.INDEX_OF_STARTS,), needs_room=True),
+    50: Migration(open_jobs.TABLES, statements=open_jobs.STATEMENTS),
     # What a Camunda 7 model has computed for a task, in place of its element's name and documentation.
     31: Migration(
         tables={"task_names": "(key INTEGER PRIMARY KEY, name TEXT, description TEXT)"},
@@ -174,7 +171,7 @@ ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values()
 _MARK: Final = "partitions_are_migrated"
 
 
-def migrate(database: sqlite3.Connection, kept_tables: tuple[str, ...] = (), *, has_room: bool = True) -> None:
+def migrate(database: sqlite3.Connection, kept_tables: tuple[str, ...] = ()) -> None:
     """Apply the migrations that the file lacks, within the caller's transaction."""
     if not database.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (_MARK,)).fetchone():
         database.execute("DROP TABLE IF EXISTS migrations")
@@ -182,8 +179,6 @@ def migrate(database: sqlite3.Connection, kept_tables: tuple[str, ...] = (), *, 
         database.execute(f"CREATE INDEX {_MARK} ON partitions (id) WHERE id < 0")
     applied = {number for (number,) in database.execute("SELECT number FROM migrations")}
     for number in sorted(MIGRATIONS.keys() - applied):
-        if MIGRATIONS[number].needs_room and not has_room:
-            continue
         _apply(database, MIGRATIONS[number], kept_tables)
         database.execute("INSERT INTO migrations VALUES (?)", (number,))
 

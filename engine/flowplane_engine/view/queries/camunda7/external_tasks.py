@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
+from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.open_jobs import BYTES_PER_JOB, FILLING, keeps_open_jobs
 from flowplane_engine.view.queries.camunda7.filters import (
     COMMON,
     EXACT_CASE,
@@ -30,6 +34,7 @@ from flowplane_engine.view.queries.camunda7.members import (
     locate,
     sort_by,
 )
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings
 from flowplane_engine.view.queries.searches.places import in_element, of_definition, of_step
 from flowplane_engine.view.queries.searches.resource import column
@@ -153,7 +158,21 @@ _CANDIDATES: Final = Listing(
     ties_follow=True,
 )
 
-route = make_router()
+
+def _fill_open_jobs(request: ViewRequest) -> None:
+    database = request.database
+    if keeps_open_jobs(database):
+        return
+    (count,) = database.execute("SELECT count(*) FROM waits WHERE kind = 'job'").fetchone()
+    if count * BYTES_PER_JOB > request.view.follower.progress.spare_bytes:
+        detail = "The disk has no room to index the external tasks. Free some space, or fetch without filter and order."
+        raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+    with transaction(database):
+        for statement in FILLING:
+            database.execute(statement)
+
+
+route = make_router(prepare=_fill_open_jobs)
 add_lists(route, "/external-task", _TASKS, "GET", "POST")
 route.add("GET", "/external-task/{id}", partial(get_item, _TASKS))
 route.add("POST", CANDIDATES_PATH, partial(list_items, _CANDIDATES), is_internal=True)

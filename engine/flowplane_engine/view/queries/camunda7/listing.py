@@ -89,7 +89,7 @@ class _ListQuery(NamedTuple):
     limit: int
 
 
-def make_router(*further_scopes: Scope, spread: Spread = Spread.BY_KEY) -> Router[ViewRequest]:
+def make_router(*further_scopes: Scope, spread: Spread = Spread.BY_KEY, **options: Any) -> Router[ViewRequest]:
     """Return a router for routes that a token may use if it reads instances, or has one of these scopes."""
     return Router(
         FIRST_CAMUNDA7,
@@ -97,6 +97,7 @@ def make_router(*further_scopes: Scope, spread: Spread = Spread.BY_KEY) -> Route
         scopes=(Scope.READ_INSTANCES, *further_scopes),
         spread=spread,
         may_scan=True,
+        **options,
     )
 
 
@@ -208,7 +209,7 @@ def _count_items(listing: Listing, request: ViewRequest) -> Json:
     _take_order(listing, query)
     _take_count(query, "firstResult", 0)
     _take_count(query, "maxResults", 0)
-    values = Bindings()
+    values = Bindings(database=request.database)
     where = _compile(listing, request, query, values)
     (count,) = request.database.execute(f"SELECT count(*) FROM {listing.source} WHERE {where}", values).fetchone()
     return {"count": count}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
+from flowplane_engine.protocol.searches.operators import read_text
 from flowplane_engine.view.history.subscriptions import START_KEY
 from flowplane_engine.view.queries.camunda7.filters import ALL, equal, of_variables
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, list_items, make_router
@@ -18,7 +19,7 @@ from flowplane_engine.view.queries.camunda7.members import (
     sort_by,
 )
 from flowplane_engine.view.queries.searches.definitions import IS_LATEST
-from flowplane_engine.view.queries.searches.operators import NUMBER
+from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings
 from flowplane_engine.view.queries.searches.resource import column
 
 if TYPE_CHECKING:
@@ -36,6 +37,17 @@ _WAITS: Final = """SELECT key, iif(kind = 'condition', 'conditional', kind) AS k
     iif(instance, owner, NULL) AS owner, instance, event_step AS step, since
 FROM waits w CROSS JOIN step_details ON id = w.step
 WHERE kind != 'job' AND likelihood(kind IN ('message', 'signal', 'condition'), 0.9)"""
+
+
+def _in_execution(given: object, values: Bindings) -> str:
+    """The instance has an index. SQLite passes only a plain value into the parts of a union."""
+    assert values.database is not None
+    found = values.database.execute(
+        "SELECT instance FROM elements WHERE key = ?", (ID.read(read_text(given)),)
+    ).fetchone()
+    return f"x.instance = {values.add(found and found[0])} AND {equal(_SEARCHED['executionId'])(given, values)}"
+
+
 _SUBSCRIPTIONS: Final = Listing(
     "event subscription",
     f"""({_WAITS}
@@ -47,6 +59,7 @@ _SUBSCRIPTIONS: Final = Listing(
     filters={
         "eventSubscriptionId": equal(column("x.key", ID)),
         **{name: equal(member) for name, member in _SEARCHED.items()},
+        "executionId": _in_execution,
         "withoutTenantId": ALL,
         "includeEventSubscriptionsWithoutTenantId": ALL,
     },

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES
-from flowplane_engine.view.history.tables.list_tables import IS_ON_OPEN_LIST
+from flowplane_engine.view.history.tables.list_indexes import IS_ON_OPEN_LIST
 from flowplane_engine.view.queries.camunda7.filters import (
     ALL,
     COMMON,
@@ -104,7 +104,7 @@ def _read_one_list(tasks: Listing, query: Json) -> Listing:
         return tasks
     return replace(
         tasks,
-        source="task_lists l INDEXED BY open_task_lists CROSS JOIN user_tasks t ON t.key = l.task",
+        source="task_lists l CROSS JOIN user_tasks t ON t.key = l.task",
         where=f"{tasks.where} AND l.kind = '{kinds[0]}' AND {IS_ON_OPEN_LIST.format('l.')}",
         order="l.created, l.task",
         members={**tasks.members, "created": column("l.created", DATE, is_required=True)},

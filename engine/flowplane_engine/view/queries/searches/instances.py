@@ -14,7 +14,7 @@ from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.history.details import ELEMENT_TYPES
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, Related, compare, refuse, whether
-from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, search
+from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, read_query, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
     in_instance,
@@ -142,10 +142,18 @@ INSTANCES: Final = Searchable(
     order=("startDate",),
 )
 
+
+def _search_instances(request: ViewRequest) -> object:
+    """Clients page through all instances by their keys. The table has that order, and the indexes by state do not."""
+    if [option.field for option in read_query(request).sort or ()][:1] == ["processInstanceKey"]:
+        return search(replace(INSTANCES, where="i.state != 'unknown'"), request)
+    return search(INSTANCES, request)
+
+
 route = Router[ViewRequest](
     FIRST_SEARCHES, dialect=Dialect.REST, may_scan=True, scopes=(Scope.READ_INSTANCES,), spread=Spread.BY_KEY
 )
-route.add("POST", "/process-instances/search", partial(search, INSTANCES), forwarding=SEARCH, **IN_ALL_CELLS)
+route.add("POST", "/process-instances/search", _search_instances, forwarding=SEARCH, **IN_ALL_CELLS)
 route.add("GET", "/process-instances/{key}", partial(get, INSTANCES))
 route.add("POST", "/element-instances/search", partial(search, ELEMENTS), forwarding=SEARCH, **IN_ALL_CELLS)
 route.add("GET", "/element-instances/{key}", partial(get, ELEMENTS))

@@ -36,6 +36,8 @@ class History(ViewScenario):
     def __init__(self, count):
         super().__init__(*make_files("common"), *make_files("rare"))
         self.running = {}
+        # Only the first such request fills the table of open jobs.
+        self.read("GET /external-task/count")
         for number in range(count):
             self._add("common", number)
             if number == count // 2:

@@ -1,7 +1,11 @@
-"""What lets the everyday lists and fetches read only the rows that they return."""
+"""The open jobs in the orders in which Camunda 7's clients list and fetch them.
+
+Keeping them costs each job some time, so the table stays empty until the first such request.
+"""
 
 from __future__ import annotations
 
+import sqlite3
 from typing import Final
 
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
@@ -11,9 +15,7 @@ TABLES: Final = {
     "open_jobs": """(key INTEGER PRIMARY KEY, name TEXT, definition INT, instance INT, is_ready INT, priority INT,
         created_at INT, started_at INT)"""
 }
-# A query has to repeat these conditions, or SQLite does not use the partial indexes.
-IS_ON_OPEN_LIST: Final = "{0}state != 'COMPLETED' AND {0}state != 'CANCELED'"
-_IS_OPEN_TASK: Final = "ended IS NULL AND is_native"
+BYTES_PER_JOB: Final = 600
 
 _IS_JOB: Final = f"{{0}}.kind = 'job' AND {{0}}.name != '{NATIVE_USER_TASK_TYPE}'"
 _DEFINITION: Final = "(SELECT definition FROM steps WHERE id = new.step)"
@@ -28,22 +30,11 @@ _INDEXES: Final = {
     "ready_jobs_by_time": "open_jobs (name, definition, created_at) WHERE is_ready",
     "oldest_urgent_jobs": "open_jobs (name, definition, priority DESC, created_at) WHERE is_ready",
     "newest_urgent_jobs": "open_jobs (name, definition, priority, created_at) WHERE is_ready",
-    "open_tasks_by_time": f"user_tasks (created) WHERE {_IS_OPEN_TASK}",
-    "open_tasks_by_assignee": f"user_tasks (assignee, created) WHERE {_IS_OPEN_TASK}",
-    "open_tasks_by_step": f"user_tasks (step, created) WHERE {_IS_OPEN_TASK}",
-    "open_tasks_by_priority": f"user_tasks (priority DESC, created) WHERE {_IS_OPEN_TASK}",
-    "open_tasks_by_due": f"user_tasks (due, created) WHERE {_IS_OPEN_TASK}",
-    "open_task_lists": f"task_lists (kind, name, created, task) WHERE {IS_ON_OPEN_LIST.format('')}",
-    "event_waits_by_time": "waits (since) WHERE kind != 'job'",
-    "event_waits_by_instance": "waits (instance) WHERE kind != 'job'",
-    "messages_by_key": "messages (correlation_key, state, published_at)",
-    "incidents_by_time": "incidents (raised_at)",
-    "correlations_by_time": "correlations (correlated_at)",
 }
+STATEMENTS: Final = tuple(f"CREATE INDEX {name} ON {columns}" for name, columns in _INDEXES.items())
 # The triggers are stored, so that they also work after a rollback.
-STATEMENTS: Final = (
+FILLING: Final = (
     f"{_ADD_JOB} FROM waits new CROSS JOIN elements e ON e.key = new.owner WHERE {_IS_JOB.format('new')}",
-    *(f"CREATE INDEX IF NOT EXISTS {name} ON {columns}" for name, columns in _INDEXES.items()),
     f"""CREATE TRIGGER IF NOT EXISTS add_open_job AFTER INSERT ON waits WHEN {_IS_JOB.format("new")}
         BEGIN {_ADD_JOB} FROM elements e WHERE e.key = new.owner; END""",
     """CREATE TRIGGER IF NOT EXISTS change_open_job AFTER UPDATE OF state ON waits
@@ -53,4 +44,8 @@ STATEMENTS: Final = (
     """CREATE TRIGGER IF NOT EXISTS delete_open_job AFTER DELETE ON waits WHEN old.kind = 'job'
         BEGIN DELETE FROM open_jobs WHERE key = old.key; END""",
 )
-INDEX_OF_STARTS: Final = "CREATE INDEX IF NOT EXISTS elements_by_start ON elements (started_at)"
+
+
+def keeps_open_jobs(database: sqlite3.Connection) -> bool:
+    """Return whether `FILLING` has run. A rebuild drops its triggers with the table `waits`."""
+    return database.execute("SELECT 1 FROM sqlite_master WHERE name = 'add_open_job'").fetchone() is not None
