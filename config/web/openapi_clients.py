@@ -33,6 +33,10 @@ def suit_generators(result: _Node, **_: Any) -> _Node:
     for operations in document["paths"].values():
         for operation in operations.values():
             _join_results(operation["responses"], schemas)
+    for name, new_name in RENAMED_SCHEMAS.items():
+        # Programs may refer to the released name. OpenAPI Generator skips an internal schema.
+        if new_name in schemas:
+            schemas[name] = schemas[new_name] | {"deprecated": True, "x-internal": True}
     document["components"]["schemas"] = dict(sorted(schemas.items()))
     return document
 

@@ -91,8 +91,9 @@ def test_each_choice_of_an_enum_has_a_name_of_its_own(schemas):
 def test_no_schema_has_the_name_of_generated_code(schemas):
     taken = {f"{prefix}{name}" for name in schemas for prefix in ("New", "Nullable")}
     taken |= {"ApiClient", "ApiResponse", "Configuration", "List", "Map", "Object", "Pair", "Set"}
+    generated = {name for name, schema in schemas.items() if not schema.get("x-internal")}
 
-    assert taken & schemas.keys() == set(), "Rename the serializer, or add it to RENAMED_SCHEMAS."
+    assert taken & generated == set(), "Rename the serializer, or add it to RENAMED_SCHEMAS."
 
 
 def test_no_schema_has_the_name_of_an_operations_arguments_in_typescript(nodes, schemas):
