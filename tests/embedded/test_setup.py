@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from typing import TYPE_CHECKING
@@ -114,5 +115,6 @@ def test_failed_setup_prints_a_message_without_a_traceback(tmp_path: Path) -> No
     argv = [sys.executable, "-m", "embedded.setup", "servers"]
     result = subprocess.run(argv, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert result.returncode == 1
-    assert result.stderr.startswith("Setup stopped. Please install strace maven default-jdk-headless")
+    # HAProxy is found outside the PATH, so the machine decides whether it is missing.
+    assert re.match("Setup stopped. Please install strace (haproxy )?maven default-jdk-headless", result.stderr)
     assert "Traceback" not in result.stderr

@@ -16,7 +16,6 @@ from flowplane_engine.view.history import retention
 from flowplane_engine.view.history.tables.database import measure_bytes
 from flowplane_engine.view.queries.business_keys import OWN_VALUE
 from tests.languages.bpmn import build as b
-from tests.view.history.test_transactions import read
 from tests.view.scenario import ViewScenario
 
 CUSTOMER = {"notes": "ü" * 3000, "id": "c-17"}
@@ -31,6 +30,10 @@ CALLED = b.process(
     b.service_task("b", "work"),
     process_id="called",
 )
+
+
+def read(database, table):
+    return database.execute(f"SELECT * FROM {table}").fetchall()
 
 
 def begin(common_format=7, items=3, sequential=False):

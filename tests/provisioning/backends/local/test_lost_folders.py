@@ -8,7 +8,7 @@ import pytest
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.lost_folders import find_lost_folders
 from provisioning.domain.spec import DesiredSize
-from tests.provisioning.backends.engine.test_cell_health import DESIRED
+from tests.provisioning.backends.kubernetes_objects import DESIRED
 
 
 @pytest.mark.parametrize(
@@ -27,6 +27,6 @@ def test_a_node_that_has_not_joined_yet_is_no_survivor(tmp_path, name, empty_nod
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch()
 
-    loss = find_lost_folders(cluster, replace(DESIRED, size=DesiredSize(3, 3, 3, 640, 0, 1024)), 1)
+    loss = find_lost_folders(cluster, replace(DESIRED, size=DesiredSize(3, 3, 3, 640, 0, 1024), requires_data=True), 1)
 
     assert (loss.empty_nodes, loss.surviving_nodes) == (empty_nodes, surviving_nodes)
