@@ -40,7 +40,8 @@ def read_variables(text: str) -> bytes:
     except msgspec.ValidationError as error:
         if "Expected `object`" in str(error):
             raise invalid_argument('The variables must be a JSON object, such as {"name": "value"}.') from None
-        raise invalid_argument(f"The variables hold a value that cannot be stored: {error}.") from None
+        advice = "Send a number beyond 1.79e308 as a text, or leave its variable out."
+        raise invalid_argument(f"The variables hold a value that cannot be stored: {error}. {advice}") from None
     except msgspec.DecodeError as error:
         raise invalid_argument(f"The variables are not valid JSON: {_explain(error, text)}.") from None
     # This also counts brackets inside strings, so the check below decides.

@@ -80,8 +80,8 @@ def read_body(content: bytes, kind: type[_Body]) -> _Body:
     except msgspec.ValidationError as error:
         raise invalid_argument(f"The body is not valid: {error}.") from None
     except msgspec.DecodeError as error:
-        raise invalid_argument(
-            f"The body is not valid JSON: {str(error).removeprefix('JSON is malformed: ')}."
-        ) from None
+        # The decoder also calls the input truncated if a program has cut an emoji in half.
+        reason = str(error).replace("Input data was truncated", "it ends too early, or half of a character is missing")
+        raise invalid_argument(f"The body is not valid JSON: {reason.removeprefix('JSON is malformed: ')}.") from None
     check_tenant(body.tenant_id)
     return body

@@ -65,6 +65,8 @@ def test_variables_arrive_as_they_were_written(rest):
         (b"[]", "Expected `object`"),
         (b"{'processDefinitionId': 'process'}", "not valid JSON"),
         (START[:-1], "not valid JSON"),
+        (START[:-1] + rb', "variables": {"x": "\ud800"}}', "half of a character"),
+        (START[:-1] + b', "variables": {"x": 3.4E+308}}', "as a text"),
         (START.decode().encode("utf-16"), "not in UTF-8"),
         (b'{"processDefinitionId": "process", "variables": {"name": "\xe4"}}', "not in UTF-8"),
         (b'{"processDefinitionId": "process", "varaibles": {"a": 1}}', "no member 'varaibles'"),
