@@ -66,10 +66,11 @@ def plot_load(request: HttpRequest, load: Json) -> Json:
     known = {period.start: period for period in map(read_period, load["periods"])}
     day = {start: known.get(start) for start in list_starts(timezone.now().timestamp())}
     recent = read_period(load["recent"]) if load["recent"] and load["recent"]["start"] else None
+    lacks_nodes = bool(load["missing_nodes"])
     shown: Json = {
         "zone": zone,
         "is_slow": recent and recent.bottleneck is not Bottleneck.NONE,
-        "explanation": recent and (load.get("explanation") or explain_load(recent)),
+        "explanation": recent and (load.get("explanation") or explain_load(recent, lacks_nodes=lacks_nodes)),
         "charts": [(it.title, recent and it.show(getattr(recent, it.name)), _plot(it, day, zone)) for it in _FIGURES],
     }
     slow = [period for period in day.values() if period and period.bottleneck is not Bottleneck.NONE]

@@ -64,6 +64,9 @@ class LoadPeriod:
 
 
 _NUMBERS: Final = tuple(field.name for field in fields(LoadPeriod) if field.name != "bottleneck")
+_LACKS_NODES: Final = (
+    "Some nodes do not report, and the others show no cause of delays, so check whether those nodes are down."
+)
 _SENTENCES: Final = {
     Bottleneck.CPU_WAIT: (
         "A node waits for a CPU {load.cpu_wait_percent} % of the time, so it needs a size with a larger share of CPU, "
@@ -132,8 +135,10 @@ def find_bottleneck(load: LoadPeriod, *, sync_count: int = _MIN_COUNT, is_histor
     return next((bottleneck for bottleneck, is_shown in signs.items() if is_shown), Bottleneck.NONE)
 
 
-def explain_load(load: LoadPeriod, process_id: str = "", job_type: str = "") -> str:
+def explain_load(load: LoadPeriod, process_id: str = "", job_type: str = "", *, lacks_nodes: bool = False) -> str:
     """Return one sentence with the bottleneck and its cure. The names are workflow state, and only for the team."""
+    if lacks_nodes and load.bottleneck in (Bottleneck.NONE, Bottleneck.UNKNOWN):
+        return _LACKS_NODES
     return _SENTENCES[load.bottleneck].format(
         load=load,
         lag=load.history_lag_ms / 1000,

@@ -74,3 +74,7 @@ def test_jobs_wait_only_if_workers_fall_behind_and_user_tasks_never_count(comple
         found = waits.measure(scenario.engine.state, now)
 
     assert found == (seconds, "pay")
+
+
+def test_a_cluster_with_silent_nodes_is_not_declared_healthy():
+    assert "whether those nodes are down" in explain_load(LoadPeriod(), lacks_nodes=True)

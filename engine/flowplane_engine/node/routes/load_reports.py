@@ -48,8 +48,9 @@ class LoadReports:
         for load in loads:
             for of_period in load.costs.values():
                 costs.update(of_period)
+        explanation = explain_load(recent, process_id, job_type, lacks_nodes=len(loads) < len(by_node))
         return {
-            "explanation": explain_load(recent, process_id, job_type) if recent.start else _TOO_EARLY,
+            "explanation": explanation if recent.start else _TOO_EARLY,
             "recent": recent,
             "period_seconds": PERIOD_SECONDS,
             "periods": combine_days((period for load in loads for period in load.periods), time.time()),

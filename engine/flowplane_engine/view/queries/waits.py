@@ -11,6 +11,7 @@ from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, RUNNING_BELOW
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
+from flowplane_engine.view.history.tables.list_indexes import IS_LISTED_JOB
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.business_keys import show_business_keys, show_caller_key
@@ -97,9 +98,7 @@ def list_incidents(request: ViewRequest, query: parameters.FailureQuery) -> Page
 def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.Job]:
     """List open jobs."""
     listing = Listing("waits", ("key", "key"), conditions=["kind = 'job'"])
-    listing.filter("name = ?", query.type)
-    if query.type:
-        listing.begin_with(request.database, _WITH_NAME, "job", query.type)
+    listing.filter(f"{IS_LISTED_JOB} AND name = ?", query.type)
     if query.user_tasks:
         listing.require("name NOT IN (?, ?)", NATIVE_USER_TASK_TYPE, USER_TASK_TYPE)
     listing.filter_any("state", query.state)

@@ -14,6 +14,8 @@ logger = logging.getLogger(__name__)
 
 # A query has to repeat these conditions, or SQLite does not use the partial indexes.
 IS_ON_OPEN_LIST: Final = "{0}state != 'COMPLETED' AND {0}state != 'CANCELED'"
+# The second part always holds. It keeps the index from queries that are better off in the order of the keys.
+IS_LISTED_JOB: Final = "kind = 'job' AND +key > 0"
 _IS_OPEN_TASK: Final = "ended IS NULL AND is_native"
 LIST_INDEXES: Final = {
     "open_tasks_by_time": f"user_tasks (created) WHERE {_IS_OPEN_TASK}",
@@ -22,6 +24,7 @@ LIST_INDEXES: Final = {
     "open_tasks_by_priority": f"user_tasks (priority DESC, created) WHERE {_IS_OPEN_TASK}",
     "open_tasks_by_due": f"user_tasks (due, created) WHERE {_IS_OPEN_TASK}",
     "open_task_lists": f"task_lists (kind, name, created, task, state) WHERE {IS_ON_OPEN_LIST.format('')}",
+    "job_waits_by_name": f"waits (kind, name) WHERE {IS_LISTED_JOB}",
     "event_waits_by_time": "waits (since) WHERE kind != 'job'",
     "event_waits_by_instance": "waits (instance) WHERE kind != 'job'",
     "messages_by_key": "messages (correlation_key, state, published_at)",
