@@ -4,7 +4,7 @@ Work starts only while the present turn of the event loop has time left, so that
 on during a burst. Other work waits in a queue for its kind, such as the starts of one process, and the queues get
 equal shares of the time. A response takes several turns, so only cheap work runs for a moment after a full turn.
 
-The time is that of the clock and not of the CPU, because that is what other nodes and clients wait for.
+Work is charged with its CPU time. By the clock, cheap calls would queue on a shared core, which makes batches small.
 """
 
 from __future__ import annotations
@@ -29,6 +29,8 @@ _PAUSE_SHARE: Final = 0.1
 _MAX_PAUSES: Final = 5
 # A longer time rather says that the machine has stood still.
 _MAX_COST_SECONDS: Final = 2.0
+# Work that waits, as for a disk, is charged with at least this share of the time that has passed.
+_MIN_CHARGED_SHARE: Final = 0.05
 _MIN_COST_SECONDS: Final = 0.0001
 _MAX_KINDS: Final = 1000
 MAX_WAITING: Final = 10_000
@@ -63,6 +65,8 @@ class TimeSharing:
         self._fair_share = 0.0
         self._running: Hashable = None
         self._running_since = 0.0
+        self._cpu_before = 0.0
+        self._passed_seconds = 0.0
         self._used_seconds = 0.0
         self._surprise_seconds = 0.0
         self._is_turn_open = False
@@ -137,10 +141,13 @@ class TimeSharing:
 
     def _count_time(self) -> None:
         now = time.monotonic()
+        cpu = time.thread_time()
         kind = self._running
         if kind is not None:
             self._running = None
-            seconds = min(now - self._running_since, _MAX_COST_SECONDS)
+            passed = min(now - self._running_since, _MAX_COST_SECONDS)
+            seconds = min(max(cpu - self._cpu_before, _MIN_CHARGED_SHARE * passed), passed)
+            self._passed_seconds += passed
             self._used_seconds += seconds
             if kind not in self._costs and seconds >= TURN_SECONDS:
                 self._surprise_seconds = seconds
@@ -151,6 +158,7 @@ class TimeSharing:
                 if kind in self._queues:
                     self._queues[kind].served_seconds += seconds
         self._running_since = now
+        self._cpu_before = cpu
 
     def _open_turn(self) -> None:
         if not self._is_turn_open:
@@ -165,10 +173,11 @@ class TimeSharing:
             self._pause = None
         # Under a steady load of cheap work every turn is full, and costly work must get in between two pauses.
         if self._used_seconds >= TURN_SECONDS and self._pause is None and not self._has_paused:
-            seconds = _PAUSE_SHARE * self._used_seconds
+            seconds = _PAUSE_SHARE * self._passed_seconds
             self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause, seconds)
             self._cheap_seconds = _CHEAP_SHARE * self._used_seconds
         self._used_seconds = 0.0
+        self._passed_seconds = 0.0
         self._is_turn_open = False
         self._has_paused = False
         if self._surprise_seconds:

@@ -20,6 +20,7 @@ class Machine:
 
     def __init__(self):
         self.now = 0.0
+        self.share_of_core = 1.0
         self.done = []
         self.sharing = time_sharing.TimeSharing(max_bytes=1000)
 
@@ -36,6 +37,7 @@ class Machine:
 
         with pytest.MonkeyPatch.context() as patch, asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
             patch.setattr(time, "monotonic", lambda: self.now)
+            patch.setattr(time, "thread_time", lambda: self.now * self.share_of_core)
             patch.setattr(runner.get_loop()._selector, "select", select)
             return runner.run(scenario())
 
@@ -102,6 +104,18 @@ def test_costly_work_waits_for_an_append_but_not_for_ever(append_seconds, done):
         return count
 
     assert machine.run(scenario) == done
+
+
+def test_on_a_shared_core_cheap_calls_still_run_in_one_turn():
+    machine = Machine()
+    machine.share_of_core = 0.1
+
+    async def scenario():
+        for _ in range(50):
+            assert machine.sharing.try_admit("cheap")
+            machine.now += 0.002
+
+    machine.run(scenario)
 
 
 def test_a_flood_of_cheap_calls_leaves_costly_ones_their_share():
