@@ -6,7 +6,7 @@ import json
 import os
 from typing import TYPE_CHECKING
 
-from embedded.processes import run
+from embedded.processes import run, stop
 from embedded.setup import CHECKOUT
 from tools.testbed import images
 from tools.testbed.bed import NODE_ADDRESS
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 NODE_POD_NETWORK = "10.244.0.0/24"
 EDGE_CONFIGURATION = CHECKOUT / "charts" / "flowplane" / "files" / "edge.cfg"
+# By default, a kubelet renews the files of Secrets and ConfigMaps only once a minute, which slows most tests down.
+FAST_TIMING = {"nodeStatusUpdateFrequency": "5s", "syncFrequency": "10s"}
 RESOLVER_OPTIONS = "options timeout:2 attempts:3"
 # These plugins are not used, and each logs long warnings about missing support.
 DISABLED_PLUGINS = (
@@ -136,7 +138,15 @@ def _ctr(plane: Plane, *arguments: str) -> str:
     return run(argv, purpose=f"ctr {' '.join(arguments)}", cwd=plane.folder)
 
 
-def _start_kubelet(bed: Bed, plane: Plane) -> None:
+def restart_kubelet(bed: Bed, plane: Plane, *, has_default_timing: bool) -> None:
+    """Restart the kubelet while its pods keep running. Call only inside the testbed."""
+    if process := plane.find_process("kubelet"):
+        stop([process], lambda target: plane.find_process("kubelet") == target)
+    (plane.folder / "kubelet" / "config.json").unlink()
+    _start_kubelet(bed, plane, has_default_timing=has_default_timing)
+
+
+def _start_kubelet(bed: Bed, plane: Plane, *, has_default_timing: bool = False) -> None:
     folder = plane.folder / "kubelet"
     folder.mkdir(exist_ok=True)
     # Pods use only the cluster DNS.
@@ -170,8 +180,7 @@ def _start_kubelet(bed: Bed, plane: Plane) -> None:
         "maxPods": 200,
         "imageGCHighThresholdPercent": 100,  # a deleted image cannot be pulled again
         "evictionHard": {"memory.available": "200Mi", "nodefs.available": "1%", "imagefs.available": "1%"},
-        "nodeStatusUpdateFrequency": "5s",
-        "syncFrequency": "10s",
+        **({} if has_default_timing else FAST_TIMING),
     }
     file = _write_once(folder / "config.json", configuration)
     plane.start(

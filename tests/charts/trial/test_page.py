@@ -1,142 +1,23 @@
-"""The trial's page, with its commands as written, on a Kubernetes that has no edge and no DNS zone for engines.
-
-The tests follow the page in order. The testbed cannot pull images, so Helm also gets the names of the testbed's own.
-"""
+"""The trial's page, with its commands as written. The tests follow the page in order."""
 
 from __future__ import annotations
 
 import json
-import os
 import re
-import secrets
-import signal
-import socket
-import subprocess
 from collections.abc import Iterator
-from contextlib import suppress
-from dataclasses import dataclass
-from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
-import requests
 
-from embedded.http_client import confirmation_path, wait_for
-from embedded.setup import CHECKOUT, VENV
 from tests.charts.trial import commands
+from tests.charts.trial.terminal import WAIT_SECONDS, Terminal, is_console_served
 from tests.e2e.stack import Customer
 from tests.kubernetes import Kubernetes, eventually
-from tools.testbed.images import EDGE
-from tools.testbed.product import FLOWPLANE, SERVERS, STORE
 
 # Requires the Flowplane image, which `make test-kubernetes-long` or `python -m tools.testbed product` builds.
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
-CONSOLE = re.findall(r"Open <(.+)> and sign up", commands.PAGE)[0]
-IMAGES = {
-    "image": {"tag": FLOWPLANE.partition(":")[2]},
-    "edge": {"image": EDGE},
-    "trial": {"postgres": {"image": SERVERS}, "redis": {"image": SERVERS}, "store": {"image": STORE}},
-}
-WAIT_SECONDS = 600
 REGION_PAGES = "/operator/provisioning/region/trial"
-
-
-@dataclass(frozen=True)
-class Terminal:
-    """The reader's shell. `downloads` is the folder with the files from the console."""
-
-    variables: dict[str, str]
-    downloads: Path
-
-    def attempt(self, script: str, folder: Path = CHECKOUT) -> subprocess.CompletedProcess[str]:
-        argv = ["sh", "-ec", script]
-        return subprocess.run(argv, cwd=folder, env=self.variables, capture_output=True, text=True, check=False)
-
-    def run(self, script: str, folder: Path = CHECKOUT) -> None:
-        """Run commands that must succeed, and print what their comments say."""
-        result = self.attempt(script, folder)
-        assert result.returncode == 0, result.stdout + result.stderr
-        if expected := re.findall(r"^# (.+)", script, re.MULTILINE):
-            assert result.stdout.splitlines() == expected
-
-
-def resolves(name: str) -> bool:
-    with suppress(socket.gaierror):
-        return bool(socket.gethostbyname(name))
-    return False
-
-
-@pytest.fixture(scope="module")
-def empty_kubernetes(kubernetes: Kubernetes) -> Iterator[Kubernetes]:
-    """The testbed without its edge, its zones for engines and for `.localhost`, and what earlier tests have left."""
-    system = kubernetes.inside("kube-system")
-
-    def configure(corefile: str, *, has_edge: bool) -> None:
-        kubernetes.kubectl("-n", "flowplane-edge", "scale", "deployment/edge", f"--replicas={int(has_edge)}")
-        system.kubectl("patch", "configmap/coredns", "--patch", json.dumps({"data": {"Corefile": corefile}}))
-        system.kubectl("rollout", "restart", "deployment/coredns")
-        system.kubectl("rollout", "status", "deployment/coredns", "--timeout=300s")
-        kubernetes.kubectl("-n", "flowplane-edge", "rollout", "status", "deployment/edge", "--timeout=300s")
-        assert eventually(lambda: resolves(f"any.{kubernetes.domain}") == has_edge)
-
-    kubernetes.kubectl("delete", "namespace", "-l", "app.kubernetes.io/managed-by=flowplane", "--timeout=500s")
-    original = system.get("configmap/coredns")["data"]["Corefile"]
-    zones = rf"(?ms)^({re.escape(kubernetes.domain)}|localhost):53 .*?^}}\n"
-    try:
-        configure(re.sub(zones, "", original), has_edge=False)
-        yield kubernetes
-    finally:
-        configure(original, has_edge=True)
-
-
-@pytest.fixture(scope="module")
-def terminal(empty_kubernetes: Kubernetes, helm: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Terminal]:
-    """A terminal after the three commands."""
-    home = tmp_path_factory.mktemp("reader")
-    (home / "images.json").write_text(json.dumps(IMAGES))
-    with_images = f'[ "$1" = uninstall ] || set -- "$@" -f {home}/images.json\nexec {helm} "$@"'
-    commands.write_programs(home, commands.IMAGE_TOOLS | {"helm": with_images})
-    path = f"{home}:{VENV}/bin:{os.environ['PATH']}"
-    shell = Terminal({"PATH": path, "HOME": str(home), "KUBECONFIG": str(empty_kubernetes.kubeconfig)}, home)
-    try:
-        shell.run(commands.LOAD)
-        shell.run(commands.INSTALL)
-        with subprocess.Popen(["sh", "-c", commands.FORWARD], env=shell.variables, process_group=0) as forward:
-            try:
-                assert eventually(is_console_served)
-                yield shell
-            finally:
-                os.killpg(forward.pid, signal.SIGKILL)
-    finally:
-        shell.attempt(commands.REMOVE)
-
-
-def is_console_served() -> bool:
-    with suppress(requests.ConnectionError):
-        return requests.get(f"{CONSOLE}/healthz", timeout=60).ok
-    return False
-
-
-@pytest.fixture(scope="module")
-def reader(terminal: Terminal) -> Customer:
-    """A person who has signed up, and found the confirmation link in the mailbox."""
-    person = Customer(CONSOLE)
-    assert person.submit("/accounts/signup/", email="ada@example.org", password1=secrets.token_urlsafe(16))
-    assert "Open the demo mailbox" in person.page("/accounts/confirm-email/")
-    link = wait_for(lambda: confirmation_path(person.page("/mailbox")), seconds=WAIT_SECONDS, what="The mail")
-    assert person.submit(link)
-    person.api("POST", "/organizations", {"name": "Ada's"})
-    return person
-
-
-@pytest.fixture(scope="module")
-def cluster(reader: Customer) -> str:
-    """The path of a cluster with three nodes."""
-    created = reader.create_cluster(region="trial", plan_type="resilient")
-    operation = reader.wait_for_operation(created["operation"], seconds=WAIT_SECONDS)
-    assert operation["state"] == "succeeded", operation
-    return f"/clusters/{created['cluster']['id']}"
 
 
 def test_the_cluster_has_three_nodes(kubernetes: Kubernetes, cluster: str) -> None:
@@ -177,15 +58,6 @@ def test_a_backup_completes(reader: Customer, cluster: str) -> None:
 
 def test_the_region_passes_its_check(terminal: Terminal, cluster: str) -> None:
     terminal.run(commands.CHECK)
-
-
-@pytest.fixture(scope="module")
-def operator(terminal: Terminal) -> Customer:
-    password = secrets.token_hex(16)
-    terminal.run(f"echo {password} | {commands.CREATE_OPERATOR} --password-stdin")
-    person = Customer(CONSOLE)
-    assert person.submit("/accounts/login/", login=commands.CREATE_OPERATOR.split()[-1], password=password)
-    return person
 
 
 @pytest.fixture
@@ -238,15 +110,3 @@ def test_an_upgrade_keeps_secrets_sessions_and_credentials(
     assert eventually(is_console_served)
     assert reader.is_signed_in
     greet(terminal)
-
-
-def test_a_lost_key_is_not_replaced(kubernetes: Kubernetes, terminal: Terminal) -> None:
-    kubernetes.inside("flowplane").kubectl("delete", "secret", "flowplane")
-    assert "The Secret flowplane is missing" in terminal.attempt(commands.UPGRADE).stderr
-
-
-def test_the_removal_leaves_nothing(kubernetes: Kubernetes, terminal: Terminal, cluster: str) -> None:
-    terminal.run(commands.REMOVE)
-    left = {namespace["metadata"]["name"] for namespace in kubernetes.get("namespaces")["items"]}
-    assert not left & {"flowplane", "flowplane-system", cluster.replace("/clusters/", "fp-")}
-    assert not kubernetes.get("clusterroles", "-l", "app.kubernetes.io/instance=flowplane")["items"]
