@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from typing import Any, Final
 
@@ -12,7 +13,8 @@ _NAME: Final = r"[^.\[\]\s](?:[^.\[\]]*[^.\[\]\s])?"
 _PATH: Final = re.compile(rf"{_NAME}(?:\.{_NAME}|\[[0-9]{{1,9}}\])*")
 _MEMBER: Final = re.compile(r"\[([0-9]+)\]|([^.\[]+)")
 
-_decode = msgspec.json.Decoder().decode
+# With this hook, a number that no float can hold is infinite, and does not hide the keys beside it.
+_decode = msgspec.json.Decoder(float_hook=float).decode
 
 
 def clean_path(text: str) -> str:
@@ -51,6 +53,8 @@ def find_attribute(event: bytes, name: str) -> str | None:
 
 def to_key(value: Any) -> str | None:
     """Return the key that a value stands for. Systems write the same one as 17, 17.0 and "17"."""
+    if isinstance(value, float) and math.isinf(value):
+        return None
     if isinstance(value, float) and value.is_integer():
         value = int(value)
     key = str(value).strip() if type(value) in (str, int, float) else ""

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 from google.protobuf.unknown_fields import UnknownFieldSet
 
+from flowplane_engine.languages.feel import EvaluationError, decode_json
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
 
@@ -34,13 +36,13 @@ def read_variables(text: str) -> bytes:
         return NO_VARIABLES
     content = text.encode()
     try:
-        values = _decode_object(content)
+        values = _decode_variables(content)
     except RecursionError:
         raise _too_deep() from None
     except msgspec.ValidationError as error:
         if "Expected `object`" in str(error):
             raise invalid_argument('The variables must be a JSON object, such as {"name": "value"}.') from None
-        advice = "Send a number beyond 1.79e308 as a text, or leave its variable out."
+        advice = "Send a number of that size as a text, or leave its variable out."
         raise invalid_argument(f"The variables hold a value that cannot be stored: {error}. {advice}") from None
     except msgspec.DecodeError as error:
         raise invalid_argument(f"The variables are not valid JSON: {_explain(error, text)}.") from None
@@ -48,6 +50,17 @@ def read_variables(text: str) -> bytes:
     if content.count(b"{") + content.count(b"[") > MAX_VARIABLE_DEPTH and is_too_deep(values):
         raise _too_deep()
     return content
+
+
+def _decode_variables(content: bytes) -> dict[str, Any]:
+    try:
+        return _decode_object(content)
+    except msgspec.ValidationError:
+        # FEEL computes numbers that no float can hold, and a worker must be able to send them back.
+        with suppress(EvaluationError):
+            if isinstance(values := decode_json(content), dict):
+                return values
+        raise
 
 
 def _explain(error: msgspec.DecodeError, text: str) -> str:

@@ -52,7 +52,7 @@ def test_a_key_may_be_a_number_or_a_string(rest, deployed):
 
 
 def test_variables_arrive_as_they_were_written(rest):
-    variables = '{"exact":12345678901234567890.10,"text":"Größe 🙂"}'
+    variables = '{"exact":12345678901234567890.10,"sum":3.4E+308,"text":"Größe 🙂"}'
     rest.http.post("process-instances", content=f'{{"processDefinitionId": "process", "variables": {variables}}}')
 
     assert variables in rest.send("POST", "jobs/activation", type="pay", timeout=1000, maxJobsToActivate=1).text
@@ -66,7 +66,7 @@ def test_variables_arrive_as_they_were_written(rest):
         (b"{'processDefinitionId': 'process'}", "not valid JSON"),
         (START[:-1], "not valid JSON"),
         (START[:-1] + rb', "variables": {"x": "\ud800"}}', "half of a character"),
-        (START[:-1] + b', "variables": {"x": 3.4E+308}}', "as a text"),
+        (START[:-1] + b', "variables": {"x": 1E+6145}}', "as a text"),
         (START.decode().encode("utf-16"), "not in UTF-8"),
         (b'{"processDefinitionId": "process", "variables": {"name": "\xe4"}}', "not in UTF-8"),
         (b'{"processDefinitionId": "process", "varaibles": {"a": 1}}', "no member 'varaibles'"),
