@@ -243,7 +243,7 @@ class DueItems:
         key = wait.key
         if not isinstance(wait, Job):
             if self._state.is_held(wait.owner) or self._is_refused_start(wait):
-                self._turns.dismiss(key)
+                self._turns.suspend(wait)
                 return
             if self._tokens.budgets.memory_limits.max_growth is not None:
                 self._waits_for_memory = True

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import TellProgress
-    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
 
 _RETRY_MS: Final = 1000
 _CATCH_UP_MS: Final = 60_000
@@ -75,6 +75,7 @@ class Turns:
         self.woken: OrderedDict[int, None] = OrderedDict()
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
+        self._paused_timers: set[int] = set()
         self._retry_at = 0
         self._catching_up_since: dict[int, int] = {}
         self._pauses_changed_at = self._state.pauses_changed_at
@@ -101,6 +102,7 @@ class Turns:
         """Return whether a due timer fires now. It is held otherwise."""
         state = self._state
         root = timer.owner.root
+        self._paused_timers.discard(timer.key)
         if root.key in state.processes or not (timer.is_held or find_race_facts(root.element.process).listens):
             return True
         if (state.outboxes or state.holds) and self._must_wait(timer, (timer.due, TIMER_RANK, timer.key)):
@@ -119,6 +121,33 @@ class Turns:
             if hold.step is not None:
                 self.steps.forget(hold.step)
         self.wake(key)
+
+    def suspend(self, wait: Wait) -> None:
+        """Leave a wait alone until its tree continues."""
+        if not (isinstance(wait, Timer) and self._keeps_turn(wait)):
+            self.dismiss(wait.key)
+            return
+        self._paused_timers.add(wait.key)
+        if self._state.pauses_changed_at == self._state.now:
+            # `retry` would not notice a resumption within this millisecond.
+            self._blocked[_RETRY][wait.key] = None
+
+    def list_paused(self) -> set[int]:
+        """Return the keys of the held timers that are paused, and of the holds behind them."""
+        self._paused_timers.intersection_update(self._state.holds)
+        found = set[int]()
+        keys = list(self._paused_timers)
+        while keys:
+            if (key := keys.pop()) not in found:
+                found.add(key)
+                keys += self._blocked.get(key, ())
+        return found
+
+    def _keeps_turn(self, timer: Timer) -> bool:
+        """Return whether a paused timer decides something, and would have fired before the pause but for its hold."""
+        if not timer.is_held or timer.owner.root.key in self._state.stopped:
+            return False
+        return timer.element.is_interrupting or is_disruptive(timer)
 
     def release(self, key: int) -> None:
         """Let a held timer fire without waiting for other partitions. Raises `CommandRejected`."""
@@ -372,7 +401,7 @@ class Turns:
     def _is_overdue(self, timer: Timer) -> bool:
         """Return whether a timer is about to fire. With full memory it is not, and messages help instances to end."""
         state = self._state
-        if not 0 < timer.due <= state.now or state.is_held(timer.owner):
+        if not 0 < timer.due <= state.now or (state.is_held(timer.owner) and not self._keeps_turn(timer)):
             return False
         if self._tokens.budgets.memory_limits.max_growth is not None:
             return False

@@ -8,6 +8,7 @@ import pytest
 from flowplane_engine.core.engine import CommandRejected, DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from flowplane_engine.core.records.events import LoansSettled
 from flowplane_engine.core.tables.instances import Job
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import key_at
@@ -594,3 +595,100 @@ def test_long_work_of_an_instance_is_no_outage(monkeypatch, rest):
         pytest.fail("The timer has not fired.")
 
     assert count_ticks(3) == count_ticks(1)
+
+
+def set_pause(cluster, *, is_paused):
+    """Only this change gets through an outage."""
+    cluster.leaders[1].pause_process("process", is_paused=is_paused)
+    cluster.commit(1)
+    cluster.carry(1, AWAY)
+
+
+@pytest.mark.parametrize("name", ["a deadline of the scope", "a termination", "a condition", "a user task"])
+@pytest.mark.parametrize("seconds", [0, 5])
+def test_a_pause_before_a_late_result_does_not_let_it_beat_a_held_timer(name, seconds):
+    def walk(down):
+        cluster, job_key = take_late_job(LATE_RESULTS[name], down)
+        set_pause(cluster, is_paused=True)
+        cluster.recover()
+        cluster.run(seconds)
+        cluster.crash(AWAY)
+        with suppress(CommandRejected):
+            cluster.do(AWAY, "complete_job", job_key, b'{"paid": true}')
+        cluster.run(seconds)
+        set_pause(cluster, is_paused=False)
+        cluster.run(5)
+        assert not cluster.leaders[AWAY].state.holds
+        return sorted(cluster.path)
+
+    assert walk({HOME}) == walk(set())
+
+
+@pytest.mark.parametrize(("seconds", "end"), [(10, "shipped"), (30, "pay-late")])
+def test_the_time_of_publication_decides_against_a_held_timer_that_is_paused(seconds, end):
+    cluster = Outages(PAY)
+    cluster.start(AWAY, {"id": key_at(3)})
+    cluster.run(2)
+    cluster.cut_off = {3}
+    cluster.run(seconds)
+    cluster.publish("A", key_at(3))
+    cluster.run(30)
+    set_pause(cluster, is_paused=True)
+    cluster.run(5)
+    cluster.recover()
+
+    set_pause(cluster, is_paused=False)
+    cluster.run(5)
+
+    assert cluster.path[-2:] == [end, "process"]
+    assert not cluster.leaders[AWAY].state.holds
+
+
+def test_held_results_are_limited_under_the_next_leader_too(monkeypatch):
+    monkeypatch.setattr("flowplane_engine.core.waits.delayed_steps._MAX_RESULT_BYTES", 3 * 1000)
+    result = b'{"text":"%b"}' % (b"x" * 600)
+    cluster, _ = begin(LATE_RESULTS["a condition"])
+    cluster.start(AWAY, {"id": KEY})
+    first, second = cluster.leaders[AWAY].state.ready_jobs["work"]
+    cluster.down = {HOME}
+    cluster.run(30)
+    cluster.do(AWAY, "complete_job", first, result)
+    cluster.crash(AWAY)
+    cluster.run(5)
+
+    with pytest.raises(CommandRejected, match="Try again later"):
+        cluster.do(AWAY, "complete_job", second, result)
+
+
+def test_a_long_outage_reports_a_held_message_only_once():
+    cluster, _ = begin(model(*limit(b.receive_task("pay", A)), [b.boundary("stop", "pay", GO)]))
+    cluster.down = {3}
+    cluster.run(30)
+    cluster.publish("A", KEY, ttl=600)
+    answers = []
+    appliers = cluster.followers[HOME].engine.state.appliers
+    settle = appliers[LoansSettled]
+
+    def record(event):
+        answers.append(event.answer)
+        settle(event)
+
+    appliers[LoansSettled] = record
+
+    cluster.run(30)
+
+    assert [len(answer.held) for answer in answers[:4]] == [1, 0, 0, 0]
+    assert len(cluster.leaders[HOME].state.loans[AWAY].held) == 1
+
+
+def test_a_held_timer_that_is_paused_keeps_no_expired_messages():
+    cluster, _ = take_late_job(LATE_RESULTS["a deadline of the scope"], {HOME})
+    set_pause(cluster, is_paused=True)
+    cluster.recover()
+    cluster.publish("A", KEY, ttl=1)
+    cluster.publish("B", KEY, ttl=1)
+
+    cluster.run(60)
+
+    assert len(cluster.leaders[AWAY].state.holds) == 2
+    assert len(cluster.leaders[HOME].state.messages) == 0
