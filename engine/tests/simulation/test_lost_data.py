@@ -133,3 +133,19 @@ def test_an_older_copy_that_has_outgrown_its_loss_and_restarted_stops_and_leaves
         assert cell.node.state == "serving"
 
     simulate(scenario)
+
+
+def test_a_new_link_during_the_reload_of_a_replica_does_not_cut_off_the_node():
+    async def scenario(cluster):
+        node = cluster.cells[2].node
+        # In a cell of several nodes, the reports are ahead of a replica that is loaded again.
+        node._has_read_logs = False
+        node.relay.senders[2]._losses._has_doubts.set()
+        cluster.network.reset(1)
+        await asyncio.sleep(10)
+
+        await deploy(cluster, ["job"])
+
+        assert node.first_replica.state.latest
+
+    simulate(scenario)
