@@ -166,6 +166,7 @@ class Defect(msgspec.Struct, frozen=True):
 
     work: str
     since: int
+    is_retried: bool = True
 
 
 class Progress(msgspec.Struct, tag="Progress"):

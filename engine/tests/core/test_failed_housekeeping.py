@@ -2,10 +2,13 @@
 
 import pytest
 from flowplane_engine.core.limits.eviction import Eviction
+from flowplane_engine.core.limits.host import StaticHost
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging import row_mapping
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.records.requests import ClusterVariable, Controls, JobAmount
 from flowplane_engine.core.tables.start_keys import make_fingerprint
+from flowplane_engine.node.partitions.defects import find_defects_in
 from tests.core.defects import ContainedScenario, Defect, break_events, describe, mend
 from tests.core.paging import Stores, page_out
 from tests.core.scenario import NOON
@@ -63,6 +66,7 @@ def test_a_page_that_cannot_be_loaded_delays_no_other_timer(tmp_path, monkeypatc
         scenario.wait(5)
 
         assert (scenario.failures, state.ready_jobs["work"].total) == (["housekeeping"], 1)
+        assert str(broken) in find_defects_in([state])[1].work
         monkeypatch.undo()
         scenario.wait(10)
         assert state.ready_jobs["work"].total == 2
@@ -171,3 +175,36 @@ def test_a_version_that_always_fails_holds_up_only_its_successors_until_it_is_de
     cluster.run(10)
 
     assert (state.latest["process"].version, state.deferred_requests) == (3, [])
+
+
+def test_a_version_that_fails_during_an_upgrade_is_a_problem_until_it_is_deleted():
+    cluster = Outages()
+    for leader in cluster.leaders.values():
+        leader.take_over(MemoryLimits(), StaticHost(common_format=6))
+    break_partition(cluster, 2, lambda event: isinstance(event, e.ProcessDeployed))
+    state = cluster.leaders[2].state
+
+    (broken,) = cluster.do(1, "deploy", [("a.bpmn", PAUSE)])
+    cluster.run(30)
+
+    defect = find_defects_in([state])[2]
+    assert (defect.work, defect.is_retried, state.format) == ("version 1 of the process “process”", False, 1)
+    cluster.do(1, "delete_resource", broken.model.key)
+    cluster.run()
+    assert find_defects_in([state]) == {}
+
+
+def test_a_lasting_defect_in_the_due_times_is_not_repeated_at_once(monkeypatch):
+    def fail(*_, **__):
+        raise Defect
+
+    scenario = ContainedScenario(PAUSE, checks_each_command=False)
+    scenario.start()
+    monkeypatch.setattr(type(scenario.engine.state.due), "take", fail)
+
+    scenario.wait(5)
+
+    assert scenario.failures == ["housekeeping"]
+    monkeypatch.undo()
+    scenario.wait(10)
+    assert scenario.jobs() == ["work"]

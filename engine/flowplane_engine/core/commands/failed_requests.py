@@ -34,6 +34,8 @@ class DeferredRequests:
 
     def receive(self, sender: int, request: requests.PartitionRequest) -> None:
         """Fulfil a request now if possible. An error that cannot be rolled back is raised."""
+        if skipped := self._state.skipped_requests:
+            skipped[:] = [it for it in skipped if not _makes_up_for(request, it.request)]
         if self._state.deferred_requests and (subjects := _list_subjects(request)):
             request = self._replace_earlier(request)
             if any(subjects & _list_subjects(it.request) for it in self._state.deferred_requests):
@@ -93,6 +95,8 @@ class DeferredRequests:
         if self._tokens.can_use_format(OUTAGES_FORMAT):
             require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._tokens.emit(RequestDeferred(sender, request, self._state.now))
+        elif not isinstance(request, requests.ReturnMessage):
+            self._state.skipped_requests.append(RequestDeferred(sender, request, self._state.now))
 
     def _replace_earlier(self, request: requests.PartitionRequest) -> requests.PartitionRequest:
         """Drop what a request outdates, so that a person can end a failure by deleting or changing its cause."""
@@ -105,6 +109,13 @@ class DeferredRequests:
                         latest = {(it.name, it.is_of_tenant): it for it in (*earlier.variables, *request.variables)}
                         request = requests.SetClusterVariables(list(latest.values()), earlier.is_complete)
         return request
+
+
+def _makes_up_for(request: requests.PartitionRequest, skipped: requests.PartitionRequest) -> bool:
+    if isinstance(request, requests.SetClusterVariables) and isinstance(skipped, requests.SetClusterVariables):
+        names = {(it.name, it.is_of_tenant) for it in request.variables}
+        return request.is_complete or all((it.name, it.is_of_tenant) in names for it in skipped.variables)
+    return not _list_subjects(request).isdisjoint(_list_subjects(skipped))
 
 
 def _list_subjects(request: requests.PartitionRequest) -> set[object]:

@@ -148,6 +148,8 @@ class State:
         self.loans: dict[int, Loans] = {}
         self.shared_topics: set[int] = set()
         self.deferred_requests: list[e.RequestDeferred] = []
+        # These have failed while the data format could not store them. Only the leader's memory has them.
+        self.skipped_requests: list[e.RequestDeferred] = []
         # When a process was last paused or resumed, or a tree stopped or continued. No snapshot has this.
         self.pauses_changed_at = 0
 

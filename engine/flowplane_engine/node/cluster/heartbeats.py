@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.node.cluster.census import DataReport
-from flowplane_engine.protocol.messages import Tracing
+from flowplane_engine.protocol.messages import Defect, Tracing
 from flowplane_engine.protocol.roles import ViewReport
 from flowplane_engine.support.idling import IDLE_TICK_SECONDS
 
@@ -71,6 +71,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         shares_access, measures_load: it has `Node.serve_access`, and `Node.serve_load`.
         may_idle: it needs no heartbeats at the usual rate. Releases before 1.8.0 always do.
         is_whole: it serves, and knows of no damage or loss. Releases before 1.9.0 never say so.
+        defects: those of the partitions that it leads.
     """
 
     node_id: int
@@ -101,6 +102,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     kept_jobs: frozenset[int] = frozenset()
     is_whole: bool = False
     measures_load: bool = False
+    defects: dict[int, Defect] = {}
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

@@ -33,6 +33,7 @@ from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.management_server import declare_route
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.data_loss import MAJORITY_LOST
+from flowplane_engine.node.partitions.defects import find_defects_in
 from flowplane_engine.node.partitions.node import DataCheck, Node
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, ViewReport
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.management_server import Query, Routes
     from flowplane_engine.node.partitions.capacity import Capacity
     from flowplane_engine.node.settings import Settings
+    from flowplane_engine.protocol.messages import Defect
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.client import LogAccess, LogClient
     from flowplane_engine.storage.versions import Origin
@@ -398,6 +400,10 @@ class ClusterNode(Node):
             return self._time.read_ms()
         return None
 
+    def list_peer_defects(self) -> dict[int, Defect]:
+        """See `Node`."""
+        return {partition: it for peer in self._peers.alive.values() for partition, it in peer.defects.items()}
+
     def _describe(self) -> Heartbeat:
         reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
         host, port = self.address
@@ -431,6 +437,7 @@ class ClusterNode(Node):
             measures_load=self.serve_load is not None,
             data=self._data.describe(),
             is_whole=self._is_whole,
+            defects=find_defects_in(it.state for it in self.replicas.values() if it.partition.is_leading),
             may_idle=self.idling.is_possible and not self._pauses_appends,
         )
 

@@ -77,10 +77,10 @@ class CellExchange:
             await self._losses.report_loss(shipment.receiver)
         if not self._losses.is_trusted:
             raise NotLeader
-        deferred = self._node.replicas[shipment.receiver].state.deferred_requests
-        had_deferred = bool(deferred)
+        state = self._node.replicas[shipment.receiver].state
+        had_failures = bool(state.deferred_requests or state.skipped_requests)
         receipt = await receiver.receive(shipment)
-        if had_deferred or deferred:
+        if had_failures or state.deferred_requests or state.skipped_requests:
             # The sender must know what has failed before it answers its client.
             self._node.cells.announce()
         return encode(receipt)

@@ -10,6 +10,9 @@ from flowplane_engine.core.records import requests
 from flowplane_engine.protocol.messages import Defect
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.node import Node
 
 DEFERRED_FACT: Final = "deferred changes"
@@ -21,7 +24,7 @@ def list_own_deferred(node: Node) -> set[int]:
     """Return the keys of the changes that a partition of this cell has failed to apply."""
     keys = set()
     for state in node.list_states():
-        for deferred in state.deferred_requests:
+        for deferred in (*state.deferred_requests, *state.skipped_requests):
             if isinstance(deferred.request, requests.AddProcess | requests.AddResource):
                 keys.add(deferred.request.key)
             elif not isinstance(deferred.request, requests.ReturnMessage):
@@ -37,11 +40,19 @@ def list_deferred(node: Node) -> set[int]:
 
 def describe_defects(node: Node) -> dict[int, Defect]:
     """Return the first defect of each of this cell's partitions that has one."""
+    return node.list_peer_defects() | find_defects_in(node.list_states())
+
+
+def find_defects_in(states: Iterable[State]) -> dict[int, Defect]:
+    """Like `describe_defects`, for some states. Only a leader's state has skipped requests and failed pages."""
     defects = {}
-    for state in node.list_states():
+    for state in states:
         if state.deferred_requests:
             first = state.deferred_requests[0]
             defects[state.partition] = Defect(_name_request(first.request), first.time)
+        elif state.skipped_requests:
+            first = state.skipped_requests[0]
+            defects[state.partition] = Defect(_name_request(first.request), first.time, is_retried=False)
         elif state.pages.failed_pages:
             work = f"the timers of the instance or message {min(state.pages.failed_pages)}"
             defects[state.partition] = Defect(work, state.now)

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.management_server import Routes
     from flowplane_engine.node.partitions.capacity import Capacity
     from flowplane_engine.node.partitions.replica import Replica
+    from flowplane_engine.protocol.messages import Defect
     from flowplane_engine.protocol.roles import ViewReport
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.client import LogAccess, LogClient
@@ -131,6 +132,10 @@ class Node(ABC):
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""
         return [replica.state for replica in self.replicas.values() if replica.id != without]
+
+    def list_peer_defects(self) -> dict[int, Defect]:
+        """Return the defects that the other nodes report of the partitions that they lead."""
+        return {}
 
     def find_common_format(self) -> int:
         """Return the highest data format that the running nodes of all cells read, and no rollback must avoid."""

@@ -13,13 +13,15 @@ if TYPE_CHECKING:
 def find_defects(progress: Progress) -> list[Stall]:
     """Return a stall for each partition."""
     advice = (
-        "If that is a version, delete it, because its later versions wait too. If it is a setting, change it again. "
+        "If that is a version, delete it, because its later versions may wait too. "
+        "If it is a setting, change it again. "
         "Also tell an operator, who finds the reason in the node's log under command_failed."
     )
     stalls = []
     for partition, defect in sorted(progress.defects.items()):
         summary = f"Partition {partition} cannot apply a change"
-        explanation = f"The engine fails unexpectedly at {defect.work}, and keeps trying. All other work goes on."
+        outcome = "keeps trying" if defect.is_retried else "has skipped it"
+        explanation = f"The engine fails unexpectedly at {defect.work}, and {outcome}. All other work goes on."
         subject = f"partition {partition}"
         stalls.append(Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, defect.since, subject))
     return stalls

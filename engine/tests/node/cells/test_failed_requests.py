@@ -1,10 +1,13 @@
 """A deployment that fails in another cell shows as a problem, and takes effect once the defect is gone."""
 
+from contextlib import suppress
+
 import grpc
 import pytest
 from flowplane_engine.storage.layout import FORMAT
 from tests.languages.bpmn.build import catch, process, signal, start
 from tests.node.cells.cells import Cells
+from tests.node.cluster.nodes import Cluster
 from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
@@ -18,6 +21,10 @@ def fail(deployments, request):
     receive(deployments, request)
 Deployments.receive = fail
 main()
+"""
+DURING_UPGRADE = """
+from flowplane_engine.node.partitions.node import Node
+Node.find_common_format = lambda _: 6
 """
 PROBLEM = "fails unexpectedly at version 1 of the process"
 
@@ -40,3 +47,15 @@ def test_a_failed_deployment_is_a_problem_until_it_succeeds(tmp_path):
             cluster.wait_until_healthy()
             assert cluster.create_on(2)
             cluster.wait_until(lambda: PROBLEM not in client.request("GET", "stalls").text)
+
+
+def test_the_view_shows_the_defects_that_only_other_nodes_know(tmp_path):
+    with Cluster(tmp_path, "--view", "yes", program=("-c", DURING_UPGRADE + DEFECT)) as cluster:
+        # One of the two failing partitions is then led by another node than the view's.
+        cluster.wait_until_healthy()
+
+        with suppress(grpc.RpcError):
+            cluster.deploy()
+
+        with ViewClient(cluster.nodes[0].port, retries=True) as client:
+            cluster.wait_until(lambda: client.request("GET", "stalls").text.count("has skipped it") == 2)
