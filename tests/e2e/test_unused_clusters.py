@@ -19,7 +19,15 @@ _LET_WEEKS_PASS = """
 UPDATE provisioning_operation SET created_at = created_at - interval '40 days';
 UPDATE provisioning_clusteruse SET used_at = used_at - interval '40 days', checked_at = checked_at - interval '1 day'
 """
-_SKIP_WAITS = "UPDATE provisioning_sanctioncase SET due_at = now(), wait = interval '0'"
+_SKIP_WAITS = """
+CREATE FUNCTION skip_waits() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.due_at := now();
+    NEW.wait := interval '0';
+    RETURN NEW;
+END $$;
+CREATE TRIGGER skip_waits BEFORE UPDATE ON provisioning_sanctioncase FOR EACH ROW EXECUTE FUNCTION skip_waits()
+"""
 
 
 def test_an_unused_cluster_goes_and_comes_back_from_its_backup():
@@ -32,11 +40,11 @@ def test_an_unused_cluster_goes_and_comes_back_from_its_backup():
 
             def wait_for_row(query):
                 def find():
-                    database.execute(_SKIP_WAITS)
                     return database.execute(query, [cluster_id]).fetchone()
 
-                wait_for(find, seconds=700, what=query, min_pause=POLL_SECONDS)
+                wait_for(find, seconds=300, what=query, min_pause=POLL_SECONDS)
 
+            database.execute(_SKIP_WAITS)
             database.execute(_TURN_ON)
             wait_for_row("SELECT 1 FROM provisioning_clusteruse WHERE cluster_id = %s AND issued_keys IS NOT NULL")
             database.execute(_LET_WEEKS_PASS)
