@@ -171,6 +171,12 @@ class Bed:
             return
         if not (self.home / MARKER).exists() and any(self.home.iterdir()):
             raise SetupError(f"Refusing to delete {self.home}: it has no {MARKER} file.")
+        # The marker goes last, so that an interrupted removal can be repeated.
+        for entry in self.home.iterdir():
+            if entry.is_dir() and not entry.is_symlink():
+                shutil.rmtree(entry)
+            elif entry.name != MARKER:
+                entry.unlink()
         shutil.rmtree(self.home)
 
     def _fork_init(self) -> None:
