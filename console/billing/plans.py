@@ -10,6 +10,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_GET, require_http_methods
 
+from billing.providers import has_provider
 from billing.selectors.service import get_public_offer
 from billing.selectors.sizes import load_size_names
 from billing.services.terms_of_service import accept_terms
@@ -24,7 +25,9 @@ from tenants.roles import Permission
 @require_GET
 def public_plans(request: HttpRequest) -> HttpResponse:
     """Show the plans, the seller, the terms and the address of support, without sign-in."""
-    return render(request, "console/billing/plans.html", {"offer": get_public_offer()})
+    return render(
+        request, "console/billing/plans.html", {"offer": get_public_offer(), "takes_payments": has_provider()}
+    )
 
 
 @require_http_methods(["GET", "POST"])

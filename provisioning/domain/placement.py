@@ -101,7 +101,7 @@ def explain_no_region(regions: Sequence[RegionCapacity], labels: Iterable[str] =
     """Return a message that gives the reason why each region was excluded."""
     required = tuple(labels)
     if not regions:
-        return "There is no region yet."
+        return "No region is available to this organization. Ask an operator."
     reasons = "; ".join(
         f"{region.slug}: {exclusion_reason(region, required)}" for region in sorted(regions, key=lambda r: r.slug)
     )

@@ -30,8 +30,7 @@ def list_setup_steps() -> list[SetupStep]:
     """Return what a public service needs, in the order in which to do it."""
     offered = service.price_plans(service.list_offered_plans(), service.VISITOR, settings.BILLING_CURRENCY)
     unpriced = ", ".join(it.plan.name for it in offered if it.current is None)
-    reachable = Plan.objects.filter(Q(is_offered=True) | Q(slug=FREE.slug)).order_by("name")
-    unguarded = ", ".join(reachable.filter(requirement="").values_list("name", flat=True))
+    unguarded = ", ".join(_list_unguarded())
     rules = service.find_rules()
     return [
         _build_step(
@@ -63,7 +62,12 @@ def is_open_without_rules() -> bool:
     sign_in = settings.SIGN_IN
     if sign_in.sign_up != "open" or sign_in.sign_up_domains or (sign_in.oidc and sign_in.oidc.is_only):
         return False
-    return service.find_rules() is None or any(step.problem for step in list_setup_steps())
+    if service.find_rules() is None:
+        return True
+    if not has_provider():
+        # Nobody can pay, so each requirement means an approval, and that is all that keeps strangers from costs.
+        return bool(_list_unguarded())
+    return any(step.problem for step in list_setup_steps())
 
 
 def query_unused(actor: Actor) -> QuerySet[SanctionCase]:
@@ -76,6 +80,11 @@ def query_unused(actor: Actor) -> QuerySet[SanctionCase]:
     )
     cases = SanctionCase.objects.for_actor(actor).filter(~Exists(answers), cluster__isnull=False, hold_reason="")
     return cases.exclude(cluster__lifecycle=Lifecycle.DELETED).select_related("cluster").only("stage", "cluster__name")
+
+
+def _list_unguarded() -> list[str]:
+    reachable = Plan.objects.filter(Q(is_offered=True) | Q(slug=FREE.slug)).order_by("name")
+    return list(reachable.filter(requirement="").values_list("name", flat=True))
 
 
 def _build_step(title: str, model: str, *checks: tuple[bool, str]) -> SetupStep:

@@ -222,3 +222,11 @@ def test_the_operator_site_warns_of_open_sign_up_until_all_steps_are_done(market
 
     assert "open-sign-up" in text_of(site, reverse("admin:index"))
     assert "run up costs on: Free." in text_of(site, reverse("admin:billing_servicerules_changelist"))
+
+
+def test_approvals_without_stripe_promise_no_collection_and_need_no_warning(market, site, client, settings):
+    settings.STRIPE = None
+    Plan.objects.update(requirement="approval")
+
+    assert "open-sign-up" not in text_of(site, reverse("admin:index"))
+    assert "does not pay" not in text_of(client, "/plans")

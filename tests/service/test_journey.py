@@ -130,6 +130,8 @@ class Journey:
         self.user.preview_cluster("tills")
         self.page.locator("[name=plan_type][value=micro]").check()
         self.user.create_cluster()
+        # The overview would go on to ask the engine for its figures, and the simulated one has no address.
+        self.user.open("/plan")
         self.market.reconcile()
 
     def look_as_operator(self):

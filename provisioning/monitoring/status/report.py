@@ -8,8 +8,10 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
 
+from django.contrib.postgres.expressions import ArraySubquery
+
 from provisioning.domain.notices import HISTORY, NoticeKind
-from provisioning.models import KeptFigures
+from provisioning.models import KeptFigures, Region
 from provisioning.monitoring.status.measuring import MAX_AGE, ServiceHealth
 from provisioning.selectors.service_notices import NoticeDetail, public_notices
 
@@ -35,7 +37,13 @@ class StoredStatus:
 
 def load_status() -> StoredStatus:
     """Read it with at most three statements. Needs the system role."""
-    return StoredStatus(KeptFigures.objects.filter(name=KEPT_NAME).first(), public_notices(with_ended=True))
+    reserved = ArraySubquery(Region.objects.exclude(reserved_for=[]).values("pk"))
+    row: Any = KeptFigures.objects.filter(name=KEPT_NAME).annotate(reserved=reserved).first()
+    if row is not None:
+        # A region may have been reserved since the measurement.
+        hidden = tuple(f"{slug}/" for slug in row.reserved)
+        row.figures["components"] = [it for it in row.figures["components"] if not it["id"].startswith(hidden)]
+    return StoredStatus(row, public_notices(with_ended=True))
 
 
 def build_report(stored: StoredStatus, now: datetime) -> dict[str, Any]:

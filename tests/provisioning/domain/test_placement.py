@@ -77,7 +77,7 @@ def test_the_no_region_message_gives_each_regions_reason() -> None:
     assert explain_no_region(regions, GERMANY) == (
         "No region can accept this cluster. a: it is full; b: it is not labelled country=de."
     )
-    assert explain_no_region([]) == "There is no region yet."
+    assert explain_no_region([]) == "No region is available to this organization. Ask an operator."
 
 
 @given(REGIONS, st.frozensets(st.sampled_from(["country=de", "class=gold"])))

@@ -9,7 +9,9 @@ from common.errors import Conflict, InvalidRequest
 from provisioning import selectors, services
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Announcement, Cluster, Orphan, Region
+from provisioning.monitoring import kept
 from provisioning.monitoring.status.measuring import measure_regions
+from provisioning.monitoring.status.report import KEPT_NAME, load_status
 from provisioning.selectors.service_notices import current_notices, public_notices
 from provisioning.services import orphans, regions
 from provisioning.services.moves.requests import move_cluster, recover_cluster
@@ -193,6 +195,14 @@ def test_the_status_page_leaves_a_reserved_region_out(other, acorn):
     reserve(acorn, "other")
 
     assert [component.id for component in measure_regions(timezone.now())] == ["pretend/engines", "pretend/backups"]
+
+
+def test_a_reservation_hides_a_region_before_the_next_measurement(other, acorn):
+    kept.keep(KEPT_NAME, {"components": [{"id": "other/engines"}, {"id": "pretend/engines"}]})
+
+    reserve(acorn, "other")
+
+    assert load_status().measured.figures["components"] == [{"id": "pretend/engines"}]
 
 
 def test_a_reserved_regions_notice_reaches_only_its_users(cluster, alice, acorn):
