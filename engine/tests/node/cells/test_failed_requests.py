@@ -1,7 +1,5 @@
 """A deployment that fails in another cell shows as a problem, and takes effect once the defect is gone."""
 
-from contextlib import suppress
-
 import grpc
 import pytest
 from flowplane_engine.storage.layout import FORMAT
@@ -49,12 +47,12 @@ def test_a_failed_deployment_is_a_problem_until_it_succeeds(tmp_path):
             cluster.wait_until(lambda: PROBLEM not in client.request("GET", "stalls").text)
 
 
-def test_the_view_shows_the_defects_that_only_other_nodes_know(tmp_path):
+def test_the_client_and_the_view_learn_of_the_defects_that_only_other_nodes_know(tmp_path):
     with Cluster(tmp_path, "--view", "yes", program=("-c", DURING_UPGRADE + DEFECT)) as cluster:
         # One of the two failing partitions is then led by another node than the view's.
         cluster.wait_until_healthy()
 
-        with suppress(grpc.RpcError):
+        with pytest.raises(grpc.RpcError, match="failed to apply"):
             cluster.deploy()
 
         with ViewClient(cluster.nodes[0].port, retries=True) as client:
