@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.records.events import ControlsChanged, LogPurged, SignalsDropped
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
+from flowplane_engine.core.waits.pauses import record_pauses
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -15,8 +18,12 @@ if TYPE_CHECKING:
 
 def change_controls(tokens: Tokens, controls: Controls, max_format: int) -> None:
     """Replace the cluster's controls. Raises `CommandRejected`."""
-    if controls != tokens.state.controls:
+    state = tokens.state
+    if controls != state.controls:
         require_format(tokens, CONTROLS_FORMAT, max_format)
+        has_times = state.outboxes and tokens.can_use_format(OUTAGES_FORMAT)
+        pauses = record_pauses(state.controls, controls.paused, state.now) if has_times else ()
+        controls = replace(controls, pauses=pauses)
         adopt_controls(tokens, controls)
         tokens.send(ALL_OTHERS, controls)
 

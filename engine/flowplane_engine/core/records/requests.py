@@ -122,8 +122,25 @@ class AddForm(_Request, tag=8):
     form_id: str
 
 
+class Pause(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    """When a process was paused, or 0 if that is unknown, and when it was resumed, or 0 while the pause lasts."""
+
+    process_id: str
+    began_at: int
+    ended_at: int = 0
+
+    def shift(self, milliseconds: int) -> Pause:
+        """Return this pause after the clock was set back."""
+        began_at, ended_at = (time and max(time - milliseconds, 1) for time in (self.began_at, self.ended_at))
+        return Pause(self.process_id, began_at, ended_at)
+
+
 class Controls(_Request, tag=9):
-    """What people have set for the whole cluster, on the first partition. A limit of 0 means its default."""
+    """What people have set for the whole cluster, on the first partition. A limit of 0 means its default.
+
+    `pauses` has the lasting and the latest pauses, in the order of their beginnings. It is empty with a single
+    partition, and while a node does not read data format 7.
+    """
 
     paused: tuple[str, ...] = ()
     instance_megabytes: int = 0
@@ -131,6 +148,7 @@ class Controls(_Request, tag=9):
     message_megabytes: int = 0
     document_megabytes: int = 0
     document_count: int = 0
+    pauses: tuple[Pause, ...] = ()
 
 
 class AddPartition(_Request, tag=10):

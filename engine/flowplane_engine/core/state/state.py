@@ -152,6 +152,8 @@ class State:
         self.skipped_requests: list[e.RequestDeferred] = []
         # When a process was last paused or resumed, or a tree stopped or continued. No snapshot has this.
         self.pauses_changed_at = 0
+        # The same, but only for the changes whose times `Controls.pauses` lacks.
+        self.untimed_change_at = 0
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -398,6 +400,9 @@ class State:
         self.due.bring_forward(event.milliseconds)
         shift_order(self, event.milliseconds)
         self.pauses_changed_at -= event.milliseconds
+        self.untimed_change_at -= event.milliseconds
+        pauses = tuple(pause.shift(event.milliseconds) for pause in self.controls.pauses)
+        self.controls = replace(self.controls, pauses=pauses)
         self.job_shares.set_clock_back(event.milliseconds)
         self.start_keys.set_clock_back(event.milliseconds)
 
@@ -850,14 +855,17 @@ class State:
         self.controls = event.controls
         self.paused = frozenset(event.controls.paused)
         self.pages.count_jobs()
-        self._update_holds(
+        affected = (
             instance
             for instance in self.instances.values()
             if instance.element.process.id in ids or instance.root.element.id in ids
         )
+        self._update_holds(affected, is_timed=bool(event.controls.pauses))
 
-    def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
+    def _update_holds(self, instances: Iterable[ElementInstance], *, is_timed: bool = False) -> None:
         self.pauses_changed_at = self.now
+        if not is_timed:
+            self.untimed_change_at = self.now
         for instance in instances:
             is_held = self.is_held(instance)
             for wait in instance.waits:

@@ -11,8 +11,9 @@ import msgspec
 from flowplane_engine.core.records.events import Arrival, StepDelayed
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
 
-# A time, a rank within that millisecond, and a key or number. Lower turns come first.
-Turn: TypeAlias = tuple[int, int, int]
+# A time, a rank within that millisecond, and a key or number, which follows a timer's due time.
+# Lower turns come first.
+Turn: TypeAlias = tuple[int, ...]
 BUFFERED_RANK: Final = 0
 TIMER_RANK: Final = 1
 LIVE_RANK: Final = 2

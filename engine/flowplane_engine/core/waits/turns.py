@@ -28,6 +28,7 @@ from flowplane_engine.core.tables.instances import MessageSubscription, Postpone
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
+from flowplane_engine.core.waits.pauses import find_firing_time
 from flowplane_engine.core.waits.progress import Progress
 from flowplane_engine.core.waits.rivals import (
     Receiver,
@@ -79,6 +80,7 @@ class Turns:
         self._retry_at = 0
         self._catching_up_since: dict[int, int] = {}
         self._pauses_changed_at = self._state.pauses_changed_at
+        self._controls = self._state.controls
 
     def should_raise_format(self) -> bool:
         """Return whether holds may be needed and all nodes read them. An outage would hide the latter."""
@@ -105,13 +107,17 @@ class Turns:
         self._paused_timers.discard(timer.key)
         if root.key in state.processes or not (timer.is_held or find_race_facts(root.element.process).listens):
             return True
-        if (state.outboxes or state.holds) and self._must_wait(timer, (timer.due, TIMER_RANK, timer.key)):
+        turn = self._find_timer_turn(timer)
+        if (state.outboxes or state.holds) and self._must_wait(timer, turn):
             if not timer.is_held:
                 self._tokens.emit(TimerHeld(timer.key, timer.due))
             return False
-        backdates_timers = timer.due > state.pauses_changed_at and not self._is_released(timer)
-        self._tokens.moments[root.key] = Moment(timer.due, is_of_timer=True, backdates_timers=backdates_timers)
+        backdates_timers = turn[0] > state.untimed_change_at and not self._is_released(timer)
+        self._tokens.moments[root.key] = Moment(turn[0], is_of_timer=True, backdates_timers=backdates_timers)
         return True
+
+    def _find_timer_turn(self, timer: Timer) -> Turn:
+        return find_firing_time(self._state, timer), TIMER_RANK, timer.due, timer.key
 
     def dismiss(self, key: int) -> None:
         """Let nothing wait for a wait that has ended or stands still, and end its hold if it is a timer or step."""
@@ -124,17 +130,19 @@ class Turns:
 
     def suspend(self, wait: Wait) -> None:
         """Leave a wait alone until its tree continues."""
-        if not (isinstance(wait, Timer) and self._keeps_turn(wait)):
+        if isinstance(wait, Timer) and wait.is_held and self._has_turn(wait):
+            self._paused_timers.add(wait.key)
+        else:
             self.dismiss(wait.key)
-            return
-        self._paused_timers.add(wait.key)
-        if self._state.pauses_changed_at == self._state.now:
-            # `retry` would not notice a resumption within this millisecond.
-            self._blocked[_RETRY][wait.key] = None
+
+    def _note_blocker(self, key: int) -> None:
+        wait = self._state.waits.get(key)
+        if isinstance(wait, Timer) and self._state.is_held(wait.owner):
+            self._paused_timers.add(key)
 
     def list_paused(self) -> set[int]:
-        """Return the keys of the held timers that are paused, and of the holds behind them."""
-        self._paused_timers.intersection_update(self._state.holds)
+        """Return the keys of the paused timers that were due before their pause, and of the holds behind them."""
+        self._paused_timers = {key for key in self._paused_timers if key in self._state.holds or key in self._blocked}
         found = set[int]()
         keys = list(self._paused_timers)
         while keys:
@@ -143,11 +151,10 @@ class Turns:
                 keys += self._blocked.get(key, ())
         return found
 
-    def _keeps_turn(self, timer: Timer) -> bool:
-        """Return whether a paused timer decides something, and would have fired before the pause but for its hold."""
-        if not timer.is_held or timer.owner.root.key in self._state.stopped:
-            return False
-        return timer.element.is_interrupting or is_disruptive(timer)
+    def _has_turn(self, timer: Timer) -> bool:
+        """Return whether a timer would have fired by now without any delay."""
+        state = self._state
+        return 0 < find_firing_time(state, timer) <= state.now and timer.owner.root.key not in state.stopped
 
     def release(self, key: int) -> None:
         """Let a held timer fire without waiting for other partitions. Raises `CommandRejected`."""
@@ -174,11 +181,13 @@ class Turns:
     # The ends of elements ---------------------------------------------------------------------------------------------
 
     def may_be_behind(self) -> bool:
-        """Return whether a job's result could overtake a timer, because that is held or has not been looked at."""
+        """Return whether a job's result could overtake a timer, because that is held, paused or not looked at yet."""
         state = self._state
         if state.holds:
             return True
-        return state.format >= OUTAGES_FORMAT and bool(state.outboxes) and state.due.has_before(state.now)
+        if state.format < OUTAGES_FORMAT or not state.outboxes:
+            return False
+        return bool(state.paused) or state.due.has_before(state.now)
 
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and held events that must come before an instance's end."""
@@ -217,6 +226,7 @@ class Turns:
         self.ready.update((rival.key, None) for rival in rivals if _is_last_reminder(rival))
         last = max(rivals, key=self._find_time)
         self._blocked[last.key][step.key] = None
+        self._note_blocker(last.key)
         if last.key in state.holds:
             if hold.is_released and not self._is_released(last):
                 self._release(last.key)
@@ -228,7 +238,7 @@ class Turns:
     def _find_time(self, rival: Rival) -> int:
         """Return the time of a timer, or of the event that a subscription holds, or 0."""
         if isinstance(rival, Timer):
-            return rival.due
+            return find_firing_time(self._state, rival)
         hold = self._state.holds.get(rival.key)
         return 0 if hold is None else hold.time
 
@@ -329,7 +339,7 @@ class Turns:
         has_steps = self.steps.by_tree and wait.owner.root.key in self.steps.by_tree
         if has_steps and isinstance(wait, Timer) and not self._is_released(wait):
             now = self._state.now
-            is_catching_up = self.steps.is_catching_up(wait.owner.root.key, wait.due)
+            is_catching_up = self.steps.is_catching_up(wait.owner.root.key, turn[0])
             # An endless loop must not hold the timer that ends it.
             if is_catching_up and self._catching_up_since.setdefault(wait.key, now) > now - _CATCH_UP_MS:
                 self._blocked[_RETRY][wait.key] = None
@@ -368,6 +378,7 @@ class Turns:
         if not earlier:
             return []
         _, key = max(earlier)
+        self._note_blocker(key)
         if self._is_released(wait):
             # That rival goes first, but must not bring the wait for a partition back.
             hold = self._state.holds.get(key)
@@ -380,7 +391,7 @@ class Turns:
     def _find_next_turn(self, rival: Rival, wait: Rival) -> Turn | None:
         state = self._state
         if isinstance(rival, Timer):
-            return (rival.due, TIMER_RANK, rival.key) if self._is_overdue(rival) else None
+            return self._find_timer_turn(rival) if self._is_overdue(rival) else None
         if rival is wait:
             return None
         if (hold := state.holds.get(rival.key)) is not None:
@@ -401,7 +412,7 @@ class Turns:
     def _is_overdue(self, timer: Timer) -> bool:
         """Return whether a timer is about to fire. With full memory it is not, and messages help instances to end."""
         state = self._state
-        if not 0 < timer.due <= state.now or (state.is_held(timer.owner) and not self._keeps_turn(timer)):
+        if timer.due > state.now or not self._has_turn(timer):
             return False
         if self._tokens.budgets.memory_limits.max_growth is not None:
             return False
@@ -490,7 +501,8 @@ class Turns:
         elif state.now >= self._retry_at:
             self._retry_at = state.now + _RETRY_MS
             self.ready.update(self._blocked.pop(_RETRY, {}))
-            if self._pauses_changed_at != state.pauses_changed_at:
+            if self._pauses_changed_at != state.pauses_changed_at or self._controls is not state.controls:
+                self._controls = state.controls
                 self._pauses_changed_at = state.pauses_changed_at
                 self.ready.update(dict.fromkeys(state.holds))
             self.progress.wanted.update(partition for partition in state.outboxes if partition in self._blocked)

@@ -140,6 +140,7 @@ def test_a_pause_shortens_no_later_deadline():
     cluster.run(100)
 
     cluster.leaders[1].set_time(cluster.now)
+    cluster.leaders[1].set_time(cluster.now)
     cluster.leaders[1].pause_process("process", is_paused=False)
     cluster.run(20)
 
@@ -527,6 +528,7 @@ def test_a_pause_does_not_let_a_result_overtake_the_timer_that_it_waits_for():
     cluster.recover()
     cluster.run(10)
 
+    cluster.leaders[1].set_time(cluster.now)
     cluster.leaders[1].pause_process("process", is_paused=False)
     cluster.run(2)
 
@@ -599,6 +601,7 @@ def test_long_work_of_an_instance_is_no_outage(monkeypatch, rest):
 
 def set_pause(cluster, *, is_paused):
     """Only this change gets through an outage."""
+    cluster.leaders[1].set_time(cluster.now)
     cluster.leaders[1].pause_process("process", is_paused=is_paused)
     cluster.commit(1)
     cluster.carry(1, AWAY)
