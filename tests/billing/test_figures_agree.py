@@ -97,8 +97,8 @@ def check_month(console, rest, site, period):
     assert sum_column(console.get(f"{page('usage_csv')}?month={period}"), "Amount") == net
     assert sum_column(rest.get(f"/api/v1/billing/usage/focus.csv?month={period}"), "BilledCost") == net
 
-    total, *by_region = find_cents(text_of(site, f"{reverse('admin:revenue')}?month={period}"))
-    assert (total, len(by_region)) == (net, 2)
+    total, doubtful, written_off, *by_region = find_cents(text_of(site, f"{reverse('admin:revenue')}?month={period}"))
+    assert (total, doubtful, written_off, len(by_region)) == (net, 0, 0, 2)
     assert sum(by_region) == net
     return usage
 
@@ -138,8 +138,10 @@ def test_revenue_is_less_credit_notes_and_margin_less_costs(site, period):
         fields = {"region": "local", "month": str(month), "fixed": fixed, "memory": "10,24"}
         assert site.post(reverse("admin:billing_regioncost_add"), fields).status_code == status
 
-    total, local, cost, margin, north = find_cents(text_of(site, f"{reverse('admin:revenue')}?month={period}"))
+    html = text_of(site, f"{reverse('admin:revenue')}?month={period}")
 
+    total, doubtful, written_off, local, cost, margin, north = find_cents(html)
+    assert (doubtful, written_off) == (0, 0)
     assert total == local + north == invoice.net - 1001
     seconds = (period.until - period.since).total_seconds()
     assert cost == 500 + round(640 * (seconds - 77_777 - 333_331) / seconds)
@@ -153,7 +155,7 @@ def test_kept_revenue_is_the_computed_one_until_an_operator_asks_again(site, per
 
     KeptFigures.objects.update(figures={})
     address = f"{reverse('admin:revenue')}?month={period}"
-    assert find_cents(text_of(site, address)) == [0]
+    assert find_cents(text_of(site, address)) == [0, 0, 0]
     assert find_cents(text_of(site, f"{address}&fresh=yes"))[0] > 0
 
 

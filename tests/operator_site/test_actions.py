@@ -6,8 +6,10 @@ from functools import partial
 import pytest
 from django.urls import reverse
 
+from billing.entitlements import plan_of
+from billing.selectors.service import is_approved
 from provisioning import services
-from provisioning.models import Announcement, Cluster, Region
+from provisioning.models import Announcement, Cluster, Region, SanctionCase
 from provisioning.services import access, orphans, regions
 from provisioning.services.cluster import sleep
 from provisioning.services.operator.actions import ACTIONS
@@ -32,6 +34,7 @@ from tests.provisioning.helpers import (
     reloaded,
 )
 from tests.provisioning.rows import offer_other_region, put_on_former_engine
+from tests.service.market import turn_rules_on
 
 pytestmark = pytest.mark.django_db
 
@@ -40,6 +43,15 @@ pytestmark = pytest.mark.django_db
 # For continuing without lost data, see test_data_loss.py.
 TESTED_ELSEWHERE = {"user", "region", "move", "recover", "continue"}
 TESTED_ELSEWHERE |= {"reserve-region", "end-reservation", "confine", "lift-confinement"}
+# These start no operation. Each has the fact that it changes, with its value before and after.
+CUSTOMER_EFFECTS = {
+    "approve": ("is_approved", False, True),
+    "withdraw-approval": ("is_approved", True, False),
+    "change-plan": ("plan", "team", "free"),
+    "hold-case": ("hold", "", "Ticket <7>"),
+    "release-case": ("hold", "Sends spam.", ""),
+}
+TESTED_ELSEWHERE |= set(CUSTOMER_EFFECTS)
 
 
 @pytest.mark.parametrize(
@@ -74,6 +86,49 @@ def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
     assert "Reason: Ticket <7>" in sent.body
     is_revoked = Credential.objects.get(pk=credential.pk).revoked_at is not None
     assert is_revoked is (reloaded(orders).audience.token_version == 2) is ("revoke" in action.name)
+
+
+def read_standing(organization, cluster):
+    return {
+        "is_approved": is_approved(organization.pk),
+        "plan": plan_of(organization.pk).slug,
+        "hold": SanctionCase.objects.get(cluster=cluster).hold_reason,
+        "other_hold": SanctionCase.objects.exclude(cluster=cluster).get().hold_reason,
+    }
+
+
+@pytest.mark.parametrize(
+    "action", [action for action in ACTIONS if action.name in CUSTOMER_EFFECTS], ids=lambda action: action.key
+)
+def test_an_action_on_a_customer_is_previewed_then_applies_at_once_and_tells_the_team(
+    site, operator, alice, acorn, browser, orders, action
+):
+    turn_rules_on()
+    SanctionCase.objects.create(organization=acorn, owner_id=alice.user.pk)
+    SanctionCase.objects.create(organization=acorn, cluster=orders)
+    cluster = orders if action.target == "cluster" else None
+    row = cluster or acorn
+    if undone := {"withdraw-approval": "approve", "release-case": "hold_case"}.get(action.name):
+        act(f"{action.target}_{undone}", row)
+        OutgoingMail.objects.all().delete()
+    fact, old, new = CUSTOMER_EFFECTS[action.name]
+    standing, before = read_standing(acorn, cluster), fingerprint_rows(acorn)
+    url = reverse(f"admin:action_{action.key}", args=[row.pk])
+    assert url in site.get(page_of(row)).text
+    assert "Give a reason" in site.post(url, {"reason": "\u200b", "plan": "free"}).text
+    preview = site.post(url, {"reason": "Ticket <7>", "plan": "free"})
+    assert (fingerprint_rows(acorn), OutgoingMail.objects.count()) == (before, 0)
+    assert read_standing(acorn, cluster)[fact] == old
+
+    assert confirm(site, url, preview).status_code == 302
+
+    assert read_standing(acorn, cluster) == standing | {fact: new}
+    assert (url in site.get(page_of(row)).text) is (action.name == "change-plan")
+    assert AuditEvent.objects.get(action=action.audit_action).actor_label == operator.email
+    assert "Ticket &lt;7&gt;" in browser(alice).get("/audit").text
+    sent = mail.render(OutgoingMail.objects.get())
+    assert (sent.address, sent.subject) == (alice.user.email, f"An operator {action.sentence} “{row.name}”")
+    assert "Reason: Ticket <7>" in sent.body
 
 
 def test_a_region_is_drained_and_declared_lost_after_previews(site, orders):

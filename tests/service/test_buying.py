@@ -1,6 +1,7 @@
 """From the public offer to a change of plan, and what a plan requires."""
 
 from datetime import time
+from functools import partial
 
 import pytest
 from django.urls import reverse
@@ -213,6 +214,45 @@ def test_a_card_can_be_removed_once_nothing_needs_it(market, payer, api):
     assert not Payer.objects.get().has_card
     market.tick()
     assert market.bank.cards == {}
+
+
+TERMS_EVENT = ("organization.terms_accepted", "version", [None, "2041-06"])
+PLAN_EVENT = ("organization.plan_changed", "plan", ["Free", "Team"])
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "expected"),
+    [
+        ("/api/v1/billing/terms", {"version": "2041-06"}, [TERMS_EVENT]),
+        ("/plan", {"terms_version": "2041-06"}, [TERMS_EVENT]),
+        (PLAN, {"plan": "team", "terms_version": "2041-06"}, [PLAN_EVENT, TERMS_EVENT]),
+        ("/plan/change", {"plan": "team", "terms_version": "2041-06"}, [PLAN_EVENT, TERMS_EVENT]),
+        (f"{PLAN}?dry_run=true", {"plan": "team", "terms_version": "2041-06"}, []),
+    ],
+)
+def test_accepted_terms_and_a_change_of_plan_are_audited(payer, api, browser, path, body, expected):
+    ServiceRules.objects.update(terms_version="2041-06")
+    send = partial(api(payer).post, format="json") if path.startswith("/api/") else browser(payer).post
+    earlier = list(AuditEvent.objects.values_list("pk", flat=True))
+
+    assert send(path, body).status_code in (200, 302)
+
+    events = AuditEvent.objects.exclude(pk__in=earlier).order_by("action")
+    for event, (action, field, change) in zip(events, expected, strict=True):
+        assert (event.action, event.changes[field]) == (action, change)
+        assert (event.organization, event.actor_label) == (payer.organization, payer.user.email)
+
+
+@pytest.mark.parametrize("path", ["/api/v1/billing/card", "/payment/card/remove"])
+def test_the_removal_of_a_card_is_audited(payer, api, browser, path):
+    label = Payer.objects.get().card_label
+    send = api(payer).delete if path.startswith("/api/") else browser(payer).post
+
+    send(path)
+
+    event = AuditEvent.objects.get(action="card.removed")
+    assert (event.organization, event.actor_label) == (payer.organization, payer.user.email)
+    assert event.changes == {"card": [label, None]}
 
 
 def test_the_operator_site_warns_of_open_sign_up_until_all_steps_are_done(market, site):
