@@ -1,5 +1,7 @@
 """A market with simulated time. No test here can reach another server than its own."""
 
+import socket
+
 import psycopg
 import pytest
 from django.db import connection
@@ -7,6 +9,7 @@ from django.db import connection
 from billing.providers import stripe as stripe_module
 from embedded.database import superuser_address
 from provisioning import executor
+from provisioning.backends.engine import view
 from provisioning.models import Region
 from tests.billing.payments.conftest import allowed_addresses, stripe, stripe_servers
 from tests.operator_site.conftest import operator, site
@@ -39,6 +42,16 @@ def install_time(shared_database):
 @pytest.fixture(scope="module")
 def simulated_time(django_db_setup, shared_database):
     install_time(shared_database)
+
+
+@pytest.fixture(autouse=True)
+def unreachable_engines(monkeypatch):
+    """Pages ask a cluster's engine for figures, and a simulated one has only a made-up host name."""
+
+    def connect(*_arguments, **_options):
+        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+
+    monkeypatch.setattr(view, "connect", connect)
 
 
 @pytest.fixture

@@ -1,7 +1,9 @@
 """From the public offer to a change of plan, and what a plan requires."""
 
+import re
 from datetime import time
 from functools import partial
+from html import unescape
 
 import pytest
 from django.urls import reverse
@@ -161,6 +163,17 @@ def test_without_a_card_only_what_is_free_is_admitted(market, ada, api):
     assert post(client, f"{path}/resize", plan_type="small") == "card_required"
     assert post(client, PLAN, plan="team") == "card_required"
     assert [post(client, f"{path}/{action}") for action in ("backups", "suspend", "resume")] == [202] * 3
+
+
+def test_every_part_of_a_new_clusters_overview_loads_without_its_engine(market, ada, browser):
+    client = browser(ada)
+    html = text_of(client, f"/clusters/{market.create(ada, 'micro').pk}")
+    parts = re.findall(r'hx-get="([^"]+)" hx-trigger="(?:load|every)', html)
+
+    statuses = {path: client.get(unescape(path), headers={"HX-Request": "true"}).status_code for path in parts}
+
+    assert any("/view/overview" in path for path in parts)
+    assert statuses == dict.fromkeys(parts, 200)
 
 
 def test_an_undone_deletion_gives_no_second_free_cluster(market, ada):

@@ -2,6 +2,7 @@
 
 import pytest
 from django.db.models.functions import Now
+from django.urls import reverse
 
 from billing.models import BillingAccount, Invoice, NumberSeries, Payer, ServiceRules
 from billing.selectors.arrears import load_arrears_notice
@@ -11,16 +12,20 @@ from billing.services.collecting.cards import start_card_setup
 from billing.services.collecting.payments import write_off
 from provisioning import services
 from provisioning.admin import revenue
-from provisioning.models import Backup, Installation, SanctionCase
+from provisioning.models import Backup, Channel, Installation, SanctionCase
 from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services import buying, stale_database
+from provisioning.services.operator.sanctions import cases
+from tenants.admin.display import page_of
 from tenants.models import Closure
 from tests.billing.invoice_rows import adjust
 from tests.console.pages import text_of
+from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_person
 from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.helpers import OPERATOR, create_backup
 from tests.provisioning.rows import make_backup
+from tests.provisioning.services.test_rollout_faults import run_until_restart
 from tests.service.market import DAY, actor_of, operate, subjects_for
 
 pytestmark = pytest.mark.django_db
@@ -46,6 +51,11 @@ def orders(market, ada):
 def pay_by_new_card(market, person):
     market.add_card(person)
     market.tick(30)
+
+
+def make_database_stale():
+    stale_database.advance_sequence()
+    Installation.objects.update(stale_since=Now())
 
 
 def stage():
@@ -138,12 +148,16 @@ def test_payment_lifts_no_operators_suspension(market, ada, orders, when):
     assert not SanctionCase.objects.exists()
     assert not market.runs(orders)
     assert actor_of(ada).suspension_reason == "We have talked."
+    assert "“Acorn” is no longer suspended" not in subjects_for(ada)
 
 
 @slow
-def test_an_operators_suspension_keeps_the_data_and_its_end_forgives_no_debt(market, ada, orders):
+def test_an_operators_suspension_keeps_the_data_and_its_end_forgives_no_debt(market, ada, orders, site):
     market.run_until(ada, "last_notice")
+    button = reverse("admin:action_organization_suspend", args=[ada.organization.pk])
+    assert button in text_of(site, page_of(ada.organization))
     operate("suspend", ada.organization)
+    assert button not in text_of(site, page_of(ada.organization))
     market.pass_days(100)
 
     operate("lift-suspension", ada.organization)
@@ -287,8 +301,7 @@ def test_an_operator_ends_a_suspension_for_debt(market, ada, orders, way):
 @slow
 def test_a_restored_database_repeats_the_notice(market, ada, orders):
     market.run_until(ada, "warned")
-    stale_database.advance_sequence()
-    Installation.objects.update(stale_since=Now())
+    make_database_stale()
     market.pass_days(30)
 
     stale_database.acknowledge(actor=OPERATOR)
@@ -296,6 +309,75 @@ def test_a_restored_database_repeats_the_notice(market, ada, orders):
 
     assert market.runs(orders)
     assert sum(it.startswith("Last reminder") for it in subjects_for(ada)) == 2
+
+
+@slow
+def test_payment_lifts_the_suspension_while_the_database_is_stale(market, ada, orders):
+    market.run_until(ada, "suspended")
+    make_database_stale()
+
+    for _ in query_unpaid().filter(receivable__restricted_from__lte=Now()):
+        market.pay_oldest(ada)
+        market.tick(30)
+
+    assert (cases.is_needed(), cases.has_work()) == (True, False)
+    assert not actor_of(ada).is_suspended_for_debt
+    assert market.runs(orders)
+
+
+@slow
+def test_a_restored_database_purges_nothing_before_the_provider_and_a_new_notice(market, ada, orders):
+    market.skip(market.run_until(ada, "closing").wait + DAY)
+    market.tick()
+    assert stage() == "closed"
+    make_database_stale()
+    market.bank.is_down = True
+
+    stale_database.acknowledge(actor=OPERATOR)
+    market.pass_days(40)
+
+    assert Closure.objects.values_list("state", "due_at").get() == ("scheduled", None)
+    market.bank.is_down = False
+    market.pass_days(1)
+    assert subjects_for(ada).count("Last notice: “Acorn” will be closed") == 2
+    assert Backup.objects.get().state == "completed"
+    market.run_until(ada, "closed")
+    assert Closure.objects.get().state != "scheduled"
+
+
+@slow
+def test_nothing_promises_a_return_once_the_purge_has_begun(market, ada, orders, browser):
+    market.run_until(ada, "closing")
+    assert "Paying the overdue invoices lifts that" in text_of(browser(ada), "/payment")
+
+    market.run_until(ada, "closed")
+
+    text = text_of(browser(ada), "/payment")
+    assert "paying does not bring that back" in text
+    assert "lifts that" not in text
+    pay_by_new_card(market, ada)
+    market.tick(600)
+    assert not SanctionCase.objects.exists()
+    assert "“Acorn” is no longer suspended" not in subjects_for(ada)
+
+
+@slow
+@pytest.mark.parametrize("does_finish", [True, False])
+def test_a_suspension_waits_a_day_for_an_upgrade_that_has_accepted_work(market, ada, orders, does_finish):
+    Channel.objects.get(pk="stable").releases.add(LATER_RELEASE)
+    market.run_until(ada, "warned")
+    market.skip(8 * DAY)
+    upgrade = services.upgrade_cluster(actor=ada.actor, cluster_id=orders.pk, release=LATER_RELEASE)
+    run_until_restart(orders)
+
+    cases.advance_due()
+
+    assert SanctionCase.objects.get().waits_for == "A restore or an upgrade has to finish first."
+    if does_finish:
+        market.reconcile()
+    market.tick(600 if does_finish else 25 * 3600)
+    upgrade.refresh_from_db()
+    assert (stage(), upgrade.state == "succeeded") == ("suspended", does_finish)
 
 
 @slow
@@ -382,7 +464,7 @@ def test_a_step_waits_a_while_for_a_member_who_is_paying(market, ada, orders):
 
 
 @slow
-def test_instances_beyond_the_allowance_need_a_card_within_days(market):
+def test_instances_beyond_the_allowance_need_a_card_within_days(market, browser):
     person = market.sign_up()
     cluster = market.create(person, "micro")
     market.start_instances(cluster, 1_000_000)
@@ -392,6 +474,7 @@ def test_instances_beyond_the_allowance_need_a_card_within_days(market):
     market.run_until(person, "suspended")
 
     assert market.now < started_at + 6 * DAY
+    assert "its plan</a> requires" in text_of(browser(person), "/payment")
     market.pass_days(35)
     assert stage() == "suspended"
     pay_by_new_card(market, person)

@@ -130,9 +130,10 @@ class Journey:
         self.user.preview_cluster("tills")
         self.page.locator("[name=plan_type][value=micro]").check()
         self.user.create_cluster()
-        # The overview would go on to ask the engine for its figures, and the simulated one has no address.
-        self.user.open("/plan")
         self.market.reconcile()
+        with self.page.expect_response("**/view/overview*") as figures:
+            self.user.open(f"/clusters/{Cluster.objects.get().pk}")
+        assert figures.value.status == 200
 
     def look_as_operator(self):
         cookies = self.context.cookies()
