@@ -1,6 +1,7 @@
 """From an unpaid invoice to a closure, and back."""
 
 import pytest
+from django.db.models import F
 from django.db.models.functions import Now
 from django.urls import reverse
 
@@ -369,6 +370,7 @@ def test_a_suspension_waits_a_day_for_an_upgrade_that_has_accepted_work(market, 
     market.skip(8 * DAY)
     upgrade = services.upgrade_cluster(actor=ada.actor, cluster_id=orders.pk, release=LATER_RELEASE)
     run_until_restart(orders)
+    SanctionCase.objects.update(waits_for="A payment is in progress.", waiting_since=F("created_at"))
 
     cases.advance_due()
 

@@ -54,6 +54,8 @@ _STAGES = list(CaseStage)
 # Nothing else limits how fast the charges of an organization without a card grow.
 _UNCOVERED_NOTICE = timedelta(days=1)
 
+_PAYING = "A member is on the payment provider’s page."
+_FINISHING = "A restore or an upgrade has to finish first."
 _NO_PROVIDER = "The payment provider has not confirmed the payments."
 _ASLEEP = "The cluster sleeps, and will say whether it is in use when it wakes."
 _DISPUTED = "A bank may still decide that a disputed invoice is paid."
@@ -204,7 +206,7 @@ def _ask_outside(case: SanctionCase, now: datetime) -> str:
     if Payer.objects.for_organization(case.organization_id).filter(is_paying) and not _has_waited(
         case, _LONG_WAIT, now
     ):
-        return "A member is on the payment provider’s page."
+        return _PAYING
     return ""
 
 
@@ -275,8 +277,11 @@ def _escalate(case: SanctionCase, rules: ServiceRules, now: datetime) -> str:
     if case.has_suspended and not case.cluster_id and not _is_overdue(case):
         return _NOT_DUE
     if stage is CaseStage.SUSPENDED:
+        # An earlier wait must not use up this one's day, unless the debtor could alternate between the two.
+        if case.waits_for not in (_FINISHING, _PAYING):
+            case.waiting_since = None
         if measures.would_discard_work(case) and not _has_waited(case, CHECK_INTERVAL, now):
-            return "A restore or an upgrade has to finish first."
+            return _FINISHING
         measures.suspend(case)
     elif stage is CaseStage.DELETED:
         if awaited := measures.secure_backups(case, now):
