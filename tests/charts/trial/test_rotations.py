@@ -224,6 +224,8 @@ def test_putting_the_master_key_back_ends_the_alert(trial, flowplane, load):
     trial.restart()
 
     wait_until(lambda: "cluster_key" not in pods.list_alerts(flowplane))
+    # The previous restore test may still be deleting its copy.
+    wait_until(lambda: trial.reader.request("POST", f"/backups/{trial.earlier_backup}/drill?dry_run=true").ok)
     trial.change(f"/backups/{trial.earlier_backup}/drill")
 
 
