@@ -90,8 +90,9 @@ class StartThrottle:
             "CorrelateMessage": self._is_start_message,
             "BroadcastSignal": self._is_start_signal,
         }
-        wrapped = {**handlers, **{name: partial(self._call, handlers[name], rule) for name, rule in rules.items()}}
-        return wrapped | {
+        return {
+            **handlers,
+            **{name: partial(self._call, handlers[name], rule) for name, rule in rules.items()},
             "EvaluateDecision": partial(self._call_after_view, handlers["EvaluateDecision"]),
             "ActivateJobs": partial(self._poll, handlers["ActivateJobs"]),
             "YieldToView": self._yield_to_view,
