@@ -27,8 +27,8 @@ from provisioning.selectors.service_notices import NoticeDetail, current_notices
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.auth import actor_of, known_memberships, sign_up
-from tenants.models import Closure, ClosureState
 from tenants.paging import Page
+from tenants.services.closures import has_purge_begun
 
 # While a console view runs, `request.META` holds its actor, whose row-level security scope is set.
 VIEW_ACTOR_KEY = "flowplane.view_actor"
@@ -46,8 +46,7 @@ class PageFrame:
             self.organizations = _disambiguate_names(selectors.organizations_of(self.actor, known_memberships(request)))
             concerned = None if self.actor.sees_only_tasks else self.actor.organization_id
             self.arrears = concerned and load_arrears_notice(concerned)
-            purges = Closure.objects.filter(organization=concerned).exclude(state=ClosureState.SCHEDULED)
-            self.is_beyond_return = bool(concerned) and self.actor.is_closing and purges.exists()
+            self.is_beyond_return = concerned is not None and self.actor.is_closing and has_purge_begun(concerned)
             # A view keeps its scope, so there the notices are read only by a page that shows them.
             self._notices = None if VIEW_ACTOR_KEY in request.META else self._load_notices()
 

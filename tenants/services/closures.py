@@ -33,6 +33,11 @@ def find_closure(subject: Organization | User) -> Closure | None:
     return Closure.objects.filter(is_its).first()
 
 
+def has_purge_begun(organization_id: UUID) -> bool:
+    """Return whether an organization's closure can no longer be undone."""
+    return Closure.objects.filter(organization=organization_id).exclude(state=ClosureState.SCHEDULED).exists()
+
+
 def presented_closure(closure_id: UUID) -> Closure:
     """Return a closure to the holder of its link, who may have no account left. Raises `NotFound`."""
     scope(presented=str(closure_id))
