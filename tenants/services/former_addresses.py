@@ -25,6 +25,11 @@ def record_loss(member: Membership, address: str, reason: AddressLoss) -> bool:
     """Record that an address no longer names the member. Return whether that is news."""
     latest = former_addresses(member.organization_id).filter(address=address).last()
     if latest and latest.membership_id == member.pk:
+        if latest.reason in LEAVING and reason == AddressLoss.RENAMED:
+            # The member has returned under another address since. Unlike a departure, a rename blocks this one.
+            latest.reason = reason
+            latest.save(update_fields=["reason"])
+            return True
         if latest.reason != AddressLoss.MOVED or reason == AddressLoss.MOVED:
             return False
         if latest.reused_at is None:

@@ -6,7 +6,8 @@ from django.db.models.functions import Now
 
 from tenants import services, tokens
 from tenants.actor import SYSTEM
-from tenants.models import Departure, FormerAddress, Invitation, Membership, User
+from tenants.models import AddressLoss, Departure, FormerAddress, Invitation, Membership, User
+from tenants.services.former_addresses import record_loss
 from tenants.services.lost_addresses import block_resets
 from tenants.services.operator.support import unblock_address
 from tests.conftest import WebClient, set_role
@@ -173,6 +174,18 @@ def test_after_such_a_return_a_strangers_block_ends_with_its_invitation(browser,
     if is_revoked:
         Invitation.objects.filter(email=ADA).update(revoked_at=Now())
     assert bool(accounts_reset_by(ADA)) is is_revoked
+
+
+def test_after_such_a_return_a_rename_still_blocks_the_address(acorn, browser, leaver, elsewhere, invite):
+    invite()
+    EmailAddress.objects.create(user=leaver.user, email="smith@corp.example", verified=True)
+    browser(leaver).post(f"{invite(email='smith@corp.example', is_same_person=True)}/accept")
+    set_role("flowplane_system")
+    Invitation.objects.filter(email=ADA).update(revoked_at=Now())
+
+    record_loss(Membership.objects.get(organization=acorn, user=leaver.user), ADA, AddressLoss.RENAMED)
+
+    assert accounts_reset_by(ADA) == []
 
 
 def test_a_stand_in_is_blocked_with_its_mailbox(alice, elsewhere, is_verified, invite):
