@@ -193,6 +193,18 @@ def test_payment_during_the_last_backup_resumes_only_what_ran_before(market, ada
 
 
 @slow
+def test_a_repeated_notice_stops_a_cluster_that_runs_for_its_last_backup(market, ada, orders):
+    market.run_until(ada, "last_notice")
+    market.tick(8 * DAY.total_seconds())
+    assert market.runs(orders)
+    SanctionCase.objects.update(waits_for=cases._NO_PROVIDER, waiting_since=F("created_at"), due_at=F("created_at"))
+
+    market.tick()
+
+    assert not market.runs(orders)
+
+
+@slow
 def test_a_backup_that_later_work_may_have_followed_is_not_the_last(market, ada, orders):
     market.run_until(ada, "suspended")
     operate("lift-suspension", ada.organization)

@@ -252,6 +252,7 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
         return obstacle
     if case.waits_for == _NO_PROVIDER and _has_waited(case, CHECK_INTERVAL, now):
         # Nobody could pay in that time.
+        measures.interrupt_backups(case)
         _void_notice(case)
     if doubt:
         measures.interrupt_backups(case, overdue_at=now)
@@ -275,6 +276,7 @@ def _step(case: SanctionCase, rules: ServiceRules, now: datetime, doubt: str) ->
 def _escalate(case: SanctionCase, rules: ServiceRules, now: datetime) -> str:
     stage = _STAGES[_STAGES.index(CaseStage(case.stage)) + 1]
     if case.has_suspended and not case.cluster_id and not _is_overdue(case):
+        measures.interrupt_backups(case)
         return _NOT_DUE
     if stage is CaseStage.SUSPENDED:
         # An earlier wait must not use up this one's day, unless the debtor could alternate between the two.
