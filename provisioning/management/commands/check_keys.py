@@ -6,7 +6,9 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandError
 
+from provisioning.models import Region
 from provisioning.monitoring.keys import KeyState, report_keys
+from provisioning.services.stores import store_keys
 
 
 class Command(BaseCommand):
@@ -16,6 +18,9 @@ class Command(BaseCommand):
 
     def handle(self, *args: Any, **options: Any) -> None:
         """Print the report."""
+        # The clock process may be down, or may still have the earlier settings.
+        for slug in Region.objects.values_list("slug", flat=True):
+            store_keys.note_key(slug)
         reports = report_keys()
         for report in reports:
             self.stdout.write(f"{report.kind} {report.fingerprint}: {report.state}")

@@ -278,6 +278,8 @@ def test_a_stores_earlier_key_is_needed_until_each_engine_was_given_the_new_one_
     assert run_clock().state is KeyState.UNUSED
 
     settings.BACKUP_STORE = settings.BACKUP_STORE | {"access_key": "second", "secret_key": "new"}
+    call_command("check_keys")
+    assert keys.report_keys()[-1].state is KeyState.NEEDED
     Region.objects.update(unreachable_since=Now())
     assert str(cluster.pk) in run_clock().needs[0]
     let_time_pass()
