@@ -144,3 +144,11 @@ def act_on_region(name: str, slug: str, **arguments: Any) -> str:
     action = next(action for action in ACTIONS if (action.target, action.name) == ("region", name))
     actor = replace(OPERATOR, operator_roles=frozenset(OperatorRole))
     return " ".join(perform(action, actor=actor, target_id=slug, reason="A flood.", **arguments).notes)
+
+
+def run_until_restart(cluster):
+    for _ in range(10):
+        reconcile_now(cluster)
+        if reloaded(cluster).rollout_deadline:
+            return
+    raise AssertionError("no node was restarted")

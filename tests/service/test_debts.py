@@ -24,9 +24,8 @@ from tests.console.pages import text_of
 from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_person
 from tests.provisioning.api.conftest import cluster_body
-from tests.provisioning.helpers import OPERATOR, create_backup
+from tests.provisioning.helpers import OPERATOR, create_backup, run_until_restart
 from tests.provisioning.rows import make_backup
-from tests.provisioning.services.test_rollout_faults import run_until_restart
 from tests.service.market import DAY, actor_of, operate, subjects_for
 
 pytestmark = pytest.mark.django_db

@@ -25,6 +25,7 @@ from tests.provisioning.helpers import (
     reconcile_now,
     reconcile_until_idle,
     reloaded,
+    run_until_restart,
 )
 
 ALL_FULL = dict.fromkeys(range(3), NodeStatus.DISK_FULL)
@@ -44,14 +45,6 @@ def begin(alice, region):
         return cluster, services.resize_cluster(**target, size=change)
 
     return request
-
-
-def run_until_restart(cluster):
-    for _ in range(10):
-        reconcile_now(cluster)
-        if reloaded(cluster).rollout_deadline:
-            return
-    raise AssertionError("no node was restarted")
 
 
 def let_ten_seconds_pass():
