@@ -48,8 +48,15 @@ def taking_turns(
     """Return a handler that waits for its turn before it reads the state, so that its checks hold for its command."""
     classify: Callable[[Partition, Any], Hashable] = _CLASSIFIERS.get(name, lambda *_: None)
 
-    async def handle(request: Any) -> Any:
-        await partition.take_turn((name, classify(partition, request)), request)
+    async def handle_later(kind: Hashable, request: Any) -> Any:
+        await partition.take_turn(kind, request)
         return await handler(request)
+
+    def handle(request: Any) -> Awaitable[Any]:
+        kind = name, classify(partition, request)
+        # Most calls need not wait, and two further coroutines for each would slow down every instance.
+        if partition.time_sharing.try_admit(kind):
+            return handler(request)
+        return handle_later(kind, request)
 
     return handle

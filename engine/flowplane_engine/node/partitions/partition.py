@@ -34,6 +34,7 @@ from flowplane_engine.node.partitions.finishing_commands import FINISHING_COMMAN
 from flowplane_engine.node.partitions.group_commit import GroupCommit
 from flowplane_engine.node.partitions.jobs import JobActivation, JobDispatcher
 from flowplane_engine.node.partitions.time_sharing import TURN_SECONDS, TimeSharing
+from flowplane_engine.support.durations import Stopwatch
 from flowplane_engine.support.redaction import describe_failure
 
 T = TypeVar("T")
@@ -135,7 +136,7 @@ class Partition:
         self.time_sharing = TimeSharing(
             min(capacity.memory_limit_bytes // _WAITING_SHARE or MAX_OPEN_BYTES, MAX_OPEN_BYTES)
         )
-        self._command_began_at = 0.0
+        self._stopwatch = Stopwatch()
         self._slice_seconds = TURN_SECONDS
         self._clock = clock
         self._capacity = capacity
@@ -303,10 +304,9 @@ class Partition:
         self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)
         savepoint = engine.take_savepoint()
-        cpu_before = time.thread_time()
         written_bytes = engine.written_bytes
         self.counts.commands += 1
-        self._command_began_at = time.monotonic()
+        self._stopwatch.start()
         try:
             return command(*args, **kwargs)
         except CommandRejected as rejection:
@@ -328,7 +328,7 @@ class Partition:
         finally:
             self._capacity.note_growth(engine.written_bytes - written_bytes)
             if process_id := engine.take_process_id():
-                self.costs.add_command(time.thread_time() - cpu_before, process_id)
+                self.costs.add_command(self._stopwatch.read_cpu_seconds(), process_id)
 
     def report_failure(self, error: Exception, command: str) -> None:
         """Count and log an unforeseen exception, without its message."""
@@ -502,7 +502,7 @@ class Partition:
                     waiting.set_result(instance)
 
     def _is_slice_over(self) -> bool:
-        return time.monotonic() - self._command_began_at > self._slice_seconds
+        return time.monotonic() - self._stopwatch.started_at > self._slice_seconds
 
     def _process_due_in_turn(self) -> None:
         self._timer = None

@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.errors import Overloaded
+from flowplane_engine.support.durations import Stopwatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -64,8 +65,7 @@ class TimeSharing:
         self._costs: dict[Hashable, float] = {}
         self._fair_share = 0.0
         self._running: Hashable = None
-        self._running_since = 0.0
-        self._cpu_before = 0.0
+        self._stopwatch = Stopwatch()
         self._passed_seconds = 0.0
         self._used_seconds = 0.0
         self._surprise_seconds = 0.0
@@ -133,6 +133,7 @@ class TimeSharing:
         if self._used_seconds >= TURN_SECONDS or (self._pause and self._estimate(kind) > self._cheap_seconds):
             return False
         self._running = kind
+        self._stopwatch.start()
         self._open_turn()
         return True
 
@@ -140,13 +141,11 @@ class TimeSharing:
         return max(self._costs.get(kind, TURN_SECONDS / 2), _MIN_COST_SECONDS)
 
     def _count_time(self) -> None:
-        now = time.monotonic()
-        cpu = time.thread_time()
         kind = self._running
         if kind is not None:
             self._running = None
-            passed = min(now - self._running_since, _MAX_COST_SECONDS)
-            seconds = min(max(cpu - self._cpu_before, _MIN_CHARGED_SHARE * passed), passed)
+            passed = min(time.monotonic() - self._stopwatch.started_at, _MAX_COST_SECONDS)
+            seconds = min(max(self._stopwatch.read_cpu_seconds(), _MIN_CHARGED_SHARE * passed), passed)
             self._passed_seconds += passed
             self._used_seconds += seconds
             if kind not in self._costs and seconds >= TURN_SECONDS:
@@ -157,8 +156,6 @@ class TimeSharing:
                 self._fair_share += seconds / len(self._queues)
                 if kind in self._queues:
                     self._queues[kind].served_seconds += seconds
-        self._running_since = now
-        self._cpu_before = cpu
 
     def _open_turn(self) -> None:
         if not self._is_turn_open:
