@@ -476,11 +476,6 @@ class Backup(OwnedByOrganization):
         """The time whose data it holds."""
         return self.as_of or self.created_at
 
-    @property
-    def can_test_history(self) -> bool:
-        """Whether a restore test would notice any missing history."""
-        return supports(self.release_id, Feature.RESTORE_LOSSES)
-
 
 # The tables that a claim returns, by their aliases in the statement.
 _CLAIMED: tuple[tuple[str, type[models.Model]], ...] = (

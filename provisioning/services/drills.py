@@ -14,7 +14,7 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, Stage, StepKind
-from provisioning.domain.releases import Feature, supports
+from provisioning.domain.releases import CURRENT_RELEASE, Feature, supports
 from provisioning.domain.spec import Lifecycle, RestoreFault
 from provisioning.errors import BackupNotUsable, UpgradeFailed
 from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
@@ -73,9 +73,17 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "", despite_su
     return operation
 
 
+def _choose_release(backup: Backup) -> str:
+    """Return the backup's own release, unless that would bring erased data back or overlook missing history."""
+    candidates = (backup.release_id, backup.cluster.release_id, CURRENT_RELEASE)
+    if supports(backup.release_id, Feature.KEPT_HISTORY):
+        return next(version for version in candidates if supports(version, Feature.RESTORE_LOSSES))
+    return choose_erasing_release(backup, backup.release_id, instead=backup.cluster.release_id)
+
+
 def _build_copy(backup: Backup) -> Cluster:
     source = backup.cluster
-    version = choose_erasing_release(backup, backup.release_id, instead=source.release_id)
+    version = _choose_release(backup)
     partitions = backup.partitions
     if source.size.cells > 1:
         # The copy has the cluster's current size, so it grows if the backup is from before a resize.

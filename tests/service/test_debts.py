@@ -25,7 +25,7 @@ from tests.engine_releases import LATER_RELEASE
 from tests.factories import make_person
 from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.helpers import OPERATOR, create_backup, run_until_restart
-from tests.provisioning.rows import make_backup
+from tests.provisioning.rows import make_backup, offer_release
 from tests.service.market import DAY, actor_of, operate, subjects_for
 
 pytestmark = pytest.mark.django_db
@@ -492,3 +492,15 @@ def test_instances_beyond_the_allowance_need_a_card_within_days(market, browser)
     assert stage() == "suspended"
     pay_by_new_card(market, person)
     assert market.runs(cluster)
+
+
+@slow
+def test_a_cluster_whose_backups_lack_the_history_is_not_deleted(market, ada):
+    offer_release("1.6.0")
+    old = market.create(ada, release="1.6.0")
+    market.run_until(ada, "last_notice")
+
+    market.pass_days(30)
+
+    assert old.pk in market.region.clusters
+    assert "whose backups lack the history" in SanctionCase.objects.get().waits_for

@@ -11,19 +11,22 @@ from django.db.models.functions import Now
 from common.errors import Temporary
 from provisioning import services
 from provisioning.backends.engine.figures import read_figures
+from provisioning.domain.releases import CURRENT_RELEASE
 from provisioning.models import Backup, Cluster, WaveMember
 from provisioning.services.cluster import schedules
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import manifest_of
 from tests.provisioning.helpers import create_backup, create_healthy, reconcile_until_idle
+from tests.provisioning.rows import offer_release
 from tests.provisioning.waves.fleet import Fleet, start
 
+STORE = {"endpoint": "https://store.invalid", "region": "here", "bucket": "backups"}
 STATUS = {"state": "serving", "reason": "", "node_id": 0, "view_node": 0, "view": "current", "history_losses": []}
 
 
 @pytest.fixture
 def operation(alice, region, settings):
-    settings.BACKUP_STORE = {"endpoint": "https://store.invalid", "region": "here", "bucket": "backups"}
+    settings.BACKUP_STORE = STORE
     backup = create_backup(alice, create_healthy(alice, cluster_request()))
     return services.drill_backup(actor=alice.actor, backup_id=backup.pk)
 
@@ -74,6 +77,19 @@ def test_it_fails_if_the_restore_has_lost_history(region, operation):
     backup = operation.cluster.drill_of
     assert (operation.state, backup.verified_at, backup.damage) == ("failed", None, "")
     assert "lacks a part of the history" in backup.error_message
+
+
+@pytest.mark.parametrize(
+    ("release", "tested_on"), [("1.6.0", "1.6.0"), ("1.7.0", CURRENT_RELEASE), ("1.8.0", CURRENT_RELEASE)]
+)
+def test_a_backup_with_history_is_tested_on_a_release_that_counts_losses(alice, region, settings, release, tested_on):
+    settings.BACKUP_STORE = STORE
+    offer_release(release)
+    backup = create_backup(alice, create_healthy(alice, cluster_request(release=release)))
+
+    operation = services.drill_backup(actor=alice.actor, backup_id=backup.pk)
+
+    assert operation.cluster.release_id == tested_on
 
 
 def test_it_fails_if_the_history_does_not_fit(region, operation):

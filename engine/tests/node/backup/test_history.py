@@ -5,6 +5,7 @@ import sqlite3
 from contextlib import closing
 
 import pytest
+from tests.formats.recorded import LAST_COMMITS, check_out
 from tests.node.backup.store import PATIENT_AT_STOP, back_up, note_time, restart
 from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT, NodeProcess
@@ -138,6 +139,27 @@ def test_a_restore_counts_the_history_that_its_backup_has_left_out(tmp_path, pre
     for number, losses in ((1, [("records", "damage")]), (2, [])):
         with NodeProcess(tmp_path / f"copy-{number}", *OPTIONS, *prefix.restoring(number)) as node:
             assert list_losses(node) == losses
+
+
+@pytest.mark.chaos
+@pytest.mark.parametrize("release", ["1.7.0", "1.8.0"])
+@pytest.mark.parametrize(("is_damaged", "losses"), [(False, []), (True, [("records", "damage")])])
+def test_a_restore_counts_what_the_backup_of_an_earlier_release_lacks(tmp_path, prefix, release, is_damaged, losses):
+    program = check_out(LAST_COMMITS[release], tmp_path)
+    original = NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options, program=program)
+    with original as node, ViewClient(node.port) as client:
+        node.deploy()
+        for number in range(4):
+            add_past(node, client, number)
+            wait_until(lambda: node.status()["view"] == "current" and not node.status()["unviewed_records"])
+        node.stop()
+        if is_damaged:
+            damage_unread_page(node.folder / "view/view.db")
+        node.start(*program)
+        assert back_up(node, 1) == "done"
+
+    with NodeProcess(tmp_path / "copy", *OPTIONS, *prefix.restoring(1)) as copy:
+        assert list_losses(copy) == losses
 
 
 @pytest.mark.chaos

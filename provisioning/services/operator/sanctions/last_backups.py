@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, FormerState
-from provisioning.domain.releases import is_managed
+from provisioning.domain.releases import Feature, is_managed, supports
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Cluster, Operation, SleepState
 from provisioning.selectors.sleep import LAST_BACKUP, TEMPORARY_REASONS, runs_for_last_backup
@@ -31,6 +31,8 @@ def secure(actor: Actor, row: Cluster, *, since: datetime, now: datetime) -> str
         return f"“{row.name}” has a former engine’s data, which Flowplane cannot back up."
     if not row.was_healthy:
         return ""  # it has never served, so it has no data of its own
+    if supports(row.release_id, Feature.VIEW) and not supports(row.release_id, Feature.KEPT_HISTORY):
+        return f"“{row.name}” runs release {row.release_id}, whose backups lack the history and the settings."
     start = _find_own_start(row, since)
     backups = Backup.objects.taken().filter(cluster=row)
     backups = backups.filter(created_at__gte=start.created_at) if start else backups.none()
