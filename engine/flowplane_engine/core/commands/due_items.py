@@ -31,6 +31,7 @@ from flowplane_engine.core.tables.instances import (
     Wait,
 )
 from flowplane_engine.core.waits.held_arrivals import HeldArrivals
+from flowplane_engine.core.waits.pauses import stands_still
 from flowplane_engine.core.waits.progress import PATIENCE_MS
 
 if TYPE_CHECKING:
@@ -226,7 +227,7 @@ class DueItems:
         elif isinstance(wait, PostponedStep) and not wait.due:
             if self._turns.admit_step(wait):
                 self._continue_step(wait)
-        elif wait is None or hold.step is None or self._state.is_held(wait.owner):
+        elif wait is None or hold.step is None or stands_still(self._tokens, wait):
             self._turns.dismiss(key)
 
     def _process_item(self, key: int, due: int) -> None:
@@ -242,8 +243,8 @@ class DueItems:
     def _process_wait(self, wait: Wait) -> None:
         key = wait.key
         if not isinstance(wait, Job):
-            if self._state.is_held(wait.owner) or self._is_refused_start(wait):
-                self._turns.suspend(wait)
+            if stands_still(self._tokens, wait) or self._is_refused_start(wait):
+                self._turns.dismiss(key)
                 return
             if self._tokens.budgets.memory_limits.max_growth is not None:
                 self._waits_for_memory = True

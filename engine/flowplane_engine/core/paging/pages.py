@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
     from flowplane_engine.core.paging.page_rows import PageStore, Tally
-    from flowplane_engine.core.records.requests import Subscribe
+    from flowplane_engine.core.records.requests import Controls, Subscribe
     from flowplane_engine.core.tables.instances import MessageSubscription, Wait
     from flowplane_engine.core.tables.job_queue import JobQueue
     from flowplane_engine.core.tables.message_buffer import Message, MessageBuffer
@@ -49,6 +49,7 @@ class _Tables(Protocol):
     last_key: int
     last_rank: int
     paused: frozenset[str]
+    controls: Controls
     processes: ProcessVersions
     instances: dict[int, ElementInstance]
     waits: dict[int, Wait]
@@ -249,18 +250,22 @@ class Pages:
         return inf
 
     def find_due(self, *, with_timers: bool) -> tuple[int, int, int] | None:
-        """Return the earliest due time on disk that is not paused, with the keys of its item and of its page."""
+        """Return the earliest due time on disk that no pause holds, with the keys of its item and of its page."""
         entries = []
         for group in self.count("due"):
-            if self._state.paused.isdisjoint(group) and (with_timers or not group):
+            if with_timers or not group:
                 first = self._first_due.get(group)
                 if first is None or (first and first[0][2] in self.failed_pages):
                     first = self._first_due[group] = self._find_loadable(common_digest("due", *group))
-                entries += first
+                if first and not self._is_paused(group, first[0][0] - self.totals.shift):
+                    entries += first
         if not entries:
             return None
         due, key, page = min(entries)
         return due - self.totals.shift, key, page
+
+    def _is_paused(self, group: tuple[str, ...], due: int) -> bool:
+        return not (self._state.paused.isdisjoint(group) or self._state.controls.skip_pauses(group, due))
 
     def retry_failed(self) -> None:
         """Let the pages that could not be loaded become due again."""

@@ -104,14 +104,12 @@ class StepDelayed(Event, tag=110):
 
     Attributes:
         results: the variables of a completed job, which are written once it is the step's turn.
-        process_ids: the processes whose pause makes the step wait for a person.
     """
 
     key: int
     root_key: int
     moment: Moment
     results: bytes | None = None
-    process_ids: tuple[str, ...] = ()
 
 
 class MessageLent(Event, tag=111):

@@ -150,6 +150,17 @@ class Controls(_Request, tag=9):
     document_count: int = 0
     pauses: tuple[Pause, ...] = ()
 
+    def skip_pauses(self, process_ids: tuple[str, ...], time: int) -> int:
+        """Return when work of these processes runs that is due at a time, or 0 if it waits for a person."""
+        if not self.pauses and any(process_id in self.paused for process_id in process_ids):
+            return 0
+        for pause in self.pauses:
+            if pause.process_id in process_ids and pause.began_at <= time:
+                if not pause.ended_at:
+                    return 0
+                time = max(time, pause.ended_at)
+        return time
+
 
 class AddPartition(_Request, tag=10):
     """The first partition has added a partition, whose keys follow `last_key`."""

@@ -150,9 +150,8 @@ class State:
         self.deferred_requests: list[e.RequestDeferred] = []
         # These have failed while the data format could not store them. Only the leader's memory has them.
         self.skipped_requests: list[e.RequestDeferred] = []
-        # When a process was last paused or resumed, or a tree stopped or continued. No snapshot has this.
-        self.pauses_changed_at = 0
-        # The same, but only for the changes whose times `Controls.pauses` lacks.
+        # When a tree was last stopped or continued, or a pause has begun or ended whose times `Controls.pauses` lacks.
+        # No snapshot has this.
         self.untimed_change_at = 0
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
@@ -399,7 +398,6 @@ class State:
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         self.due.bring_forward(event.milliseconds)
         shift_order(self, event.milliseconds)
-        self.pauses_changed_at -= event.milliseconds
         self.untimed_change_at -= event.milliseconds
         pauses = tuple(pause.shift(event.milliseconds) for pause in self.controls.pauses)
         self.controls = replace(self.controls, pauses=pauses)
@@ -863,7 +861,6 @@ class State:
         self._update_holds(affected, is_timed=bool(event.controls.pauses))
 
     def _update_holds(self, instances: Iterable[ElementInstance], *, is_timed: bool = False) -> None:
-        self.pauses_changed_at = self.now
         if not is_timed:
             self.untimed_change_at = self.now
         for instance in instances:

@@ -81,7 +81,7 @@ class EventCatcher:
         self._tokens = tokens
         self._state = tokens.state
         self.turns = Turns(tokens)
-        self.retention = Retention(tokens, self.turns.list_paused)
+        self.retention = Retention(tokens)
 
     # Opening waits ----------------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from flowplane_engine.core.records.events import Moment, Step, StepDelayed, Step
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tables.topics import discard
+from flowplane_engine.core.waits.pauses import find_firing_time, stands_still
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
 
@@ -54,8 +55,7 @@ class DelayedSteps:
         moment = self._tokens.moments.get(instance.root.key) or Moment(self._state.now)
         self._tokens.written_bytes += len(results or b"")
         self._tokens.emit(StepPostponed(key, instance.key, Step.FINISH, 0))
-        process_ids = instance.root.element.id, instance.element.process.id
-        self._hold(StepDelayed(key, instance.root.key, moment, results, process_ids))
+        self._hold(StepDelayed(key, instance.root.key, moment, results))
         return key
 
     def has_room(self, results: bytes) -> bool:
@@ -92,9 +92,10 @@ class DelayedSteps:
             moments[root.key] = replace(hold.step.moment, time=time)
             return hold.step.results
         # The outage may have begun only after the step was postponed.
-        is_delayed = state.outboxes and moments.is_late(wait.due) and wait.due > state.pauses_changed_at
+        time = find_firing_time(state, wait)
+        is_delayed = state.outboxes and moments.is_late(time) and time > state.untimed_change_at
         if is_delayed and find_race_facts(root.element.process).listens:
-            moments[root.key] = Moment(wait.due)
+            moments[root.key] = Moment(time)
         return None
 
     def forget(self, step: StepDelayed) -> None:
@@ -105,7 +106,7 @@ class DelayedSteps:
     def is_catching_up(self, root_key: int, time: int) -> bool:
         """Return whether a tree has a late step from before a time that will run soon."""
         for step in self._list_steps(root_key):
-            if step.due and not self._state.is_held(step.owner):
+            if step.due and not stands_still(self._tokens, step):
                 its_time = self._state.holds[step.key].due
                 return its_time < time and self._tokens.moments.is_late(its_time)
         return False

@@ -1,18 +1,26 @@
-"""Gives pauses a place in the order of events: a timer that falls due within one takes its turn at its end (ADR 54)."""
+"""Gives pauses a place in the order of events (ADR 54).
+
+A timer that falls due within a pause takes its turn at the pause's end. What was due before the pause is still done.
+"""
 
 from __future__ import annotations
 
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.records.events import TimerRepeated
 from flowplane_engine.core.records.requests import Pause
+from flowplane_engine.core.tables.instances import Timer
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import Controls
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.core.tables.instances import Timer
+    from flowplane_engine.core.tables.instances import Wait
 
 _MAX_ENDED: Final = 200
+# A pause must stop an endless loop, whose time may stand still while it is late.
+_MAX_LATE_STEPS: Final = 20_000
 
 
 def record_pauses(before: Controls, paused: tuple[str, ...], now: int) -> tuple[Pause, ...]:
@@ -25,20 +33,46 @@ def record_pauses(before: Controls, paused: tuple[str, ...], now: int) -> tuple[
     return tuple(sorted(ended[-_MAX_ENDED:] + lasting, key=attrgetter("began_at")))
 
 
-def find_firing_time(state: State, timer: Timer) -> int:
-    """Return when a timer fires if no outage delays it, or 0 if it waits for a person."""
-    time = timer.due
+def find_firing_time(state: State, wait: Wait) -> int:
+    """Return when a timer or postponed step runs if no outage delays it, or 0 if it waits for a person."""
     pauses = state.controls.pauses
-    if not (pauses or state.paused) or time > state.now:
-        return time
-    process_ids = timer.owner.root.element.id, timer.owner.element.process.id
-    if not pauses:
+    if not (pauses or state.paused) or wait.due > state.now:
+        return wait.due
+    if not pauses and isinstance(wait, Timer) and wait.is_held:
         # Without the times, only a hold shows that the timer was due before the pause.
-        return time if timer.is_held or state.paused.isdisjoint(process_ids) else 0
-    for pause in pauses:
-        if pause.process_id in process_ids and pause.began_at < time:
-            if not pause.ended_at:
-                return 0
-            time = max(time, pause.ended_at)
+        return wait.due
+    return _skip_pauses(state, wait, wait.due)
+
+
+def stands_still(tokens: Tokens, wait: Wait) -> bool:
+    """Return whether a due timer, step or check waits for a person."""
+    state = tokens.state
+    if not state.is_held(wait.owner):
+        return False
+    root_key = wait.owner.root.key
+    if root_key in state.stopped or root_key in state.processes:
+        return True
+    if find_firing_time(state, wait):
+        return False
+    hold = state.holds.get(wait.key)
+    if hold is None or hold.step is None or _is_long_run(tokens, wait):
+        return True
+    return not (tokens.moments.is_late(hold.due) and _skip_pauses(state, wait, hold.due))
+
+
+def stop_late_loop(tokens: Tokens, timer: Timer) -> bool:
+    """Move a late timer into its process's pause if it continues a long run of steps, and return whether it does."""
+    if not (tokens.state.is_held(timer.owner) and tokens.moments.is_late(timer.due) and _is_long_run(tokens, timer)):
+        return False
+    tokens.emit(TimerRepeated(timer.key, tokens.state.now, timer.repetitions))
+    return True
+
+
+def _is_long_run(tokens: Tokens, wait: Wait) -> bool:
+    return tokens.chains.count_steps(wait.owner, wait.due) > _MAX_LATE_STEPS
+
+
+def _skip_pauses(state: State, wait: Wait, time: int) -> int:
+    process_ids = wait.owner.root.element.id, wait.owner.element.process.id
     # The first partition's clock may be ahead.
-    return min(time, state.now)
+    return min(state.controls.skip_pauses(process_ids, time), state.now)

@@ -15,10 +15,7 @@ from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.waits.backlogs import is_stopped
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.tables.holds import Hold
     from flowplane_engine.core.tables.message_buffer import Message
 
 ROUND_MS: Final = 5000
@@ -31,8 +28,7 @@ _MAX_SIGNAL_BYTES: Final = 32 * MEGABYTE
 class Retention:
     """One partition's rounds. Only the leader's memory has them, and a new leader keeps everything at first."""
 
-    def __init__(self, tokens: Tokens, list_paused: Callable[[], set[int]]) -> None:
-        self._list_paused = list_paused
+    def __init__(self, tokens: Tokens) -> None:
         self._tokens = tokens
         self._state = tokens.state
         # The expiry of each kept message, by its key. These messages have left the queue of due times.
@@ -150,8 +146,7 @@ class Retention:
             self._oldest_for = {asker: min(time, received) for asker, time in self._oldest_for.items()}
             self._oldest_received = None
         # A stopped tree may wait for a person for weeks, and must not make all partitions keep everything.
-        paused = self._list_paused()
-        times = [it.time for key, it in state.holds.items() if key not in paused and not self._stands_still(key, it)]
+        times = [hold.time for key, hold in state.holds.items() if not is_stopped(state, key)]
         times += [postponed.signal.sent_at for postponed in state.signals]
         for outbox in state.outboxes.values():
             times += map(_read_time, outbox.pending)
@@ -164,10 +159,6 @@ class Retention:
             else:
                 self._tokens.send(asker, requests.TellOldest(time))
         self._askers.clear()
-
-    def _stands_still(self, key: int, hold: Hold) -> bool:
-        is_paused = hold.step is not None and not self._state.paused.isdisjoint(hold.step.process_ids)
-        return is_paused or is_stopped(self._state, key)
 
     def _settle(self, time: int) -> None:
         self._settled_at = time

@@ -28,7 +28,7 @@ from flowplane_engine.core.tables.instances import MessageSubscription, Postpone
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
-from flowplane_engine.core.waits.pauses import find_firing_time
+from flowplane_engine.core.waits.pauses import find_firing_time, stop_late_loop
 from flowplane_engine.core.waits.progress import Progress
 from flowplane_engine.core.waits.rivals import (
     Receiver,
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import TellProgress
-    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+    from flowplane_engine.core.tables.instances import ElementInstance
 
 _RETRY_MS: Final = 1000
 _CATCH_UP_MS: Final = 60_000
@@ -76,10 +76,9 @@ class Turns:
         self.woken: OrderedDict[int, None] = OrderedDict()
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
-        self._paused_timers: set[int] = set()
         self._retry_at = 0
         self._catching_up_since: dict[int, int] = {}
-        self._pauses_changed_at = self._state.pauses_changed_at
+        self._untimed_change_at = self._state.untimed_change_at
         self._controls = self._state.controls
 
     def should_raise_format(self) -> bool:
@@ -104,7 +103,9 @@ class Turns:
         """Return whether a due timer fires now. It is held otherwise."""
         state = self._state
         root = timer.owner.root
-        self._paused_timers.discard(timer.key)
+        if state.paused and stop_late_loop(self._tokens, timer):
+            self.dismiss(timer.key)
+            return False
         if root.key in state.processes or not (timer.is_held or find_race_facts(root.element.process).listens):
             return True
         turn = self._find_timer_turn(timer)
@@ -127,29 +128,6 @@ class Turns:
             if hold.step is not None:
                 self.steps.forget(hold.step)
         self.wake(key)
-
-    def suspend(self, wait: Wait) -> None:
-        """Leave a wait alone until its tree continues."""
-        if isinstance(wait, Timer) and wait.is_held and self._has_turn(wait):
-            self._paused_timers.add(wait.key)
-        else:
-            self.dismiss(wait.key)
-
-    def _note_blocker(self, key: int) -> None:
-        wait = self._state.waits.get(key)
-        if isinstance(wait, Timer) and self._state.is_held(wait.owner):
-            self._paused_timers.add(key)
-
-    def list_paused(self) -> set[int]:
-        """Return the keys of the paused timers that were due before their pause, and of the holds behind them."""
-        self._paused_timers = {key for key in self._paused_timers if key in self._state.holds or key in self._blocked}
-        found = set[int]()
-        keys = list(self._paused_timers)
-        while keys:
-            if (key := keys.pop()) not in found:
-                found.add(key)
-                keys += self._blocked.get(key, ())
-        return found
 
     def _has_turn(self, timer: Timer) -> bool:
         """Return whether a timer would have fired by now without any delay."""
@@ -181,13 +159,13 @@ class Turns:
     # The ends of elements ---------------------------------------------------------------------------------------------
 
     def may_be_behind(self) -> bool:
-        """Return whether a job's result could overtake a timer, because that is held, paused or not looked at yet."""
+        """Return whether a job's result could overtake a timer, because that is held or not looked at yet."""
         state = self._state
         if state.holds:
             return True
         if state.format < OUTAGES_FORMAT or not state.outboxes:
             return False
-        return bool(state.paused) or state.due.has_before(state.now)
+        return state.due.has_before(state.now)
 
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and held events that must come before an instance's end."""
@@ -217,7 +195,7 @@ class Turns:
         self.woken[self.steps.hold_end(instance, results)] = None
 
     def admit_step(self, step: PostponedStep) -> bool:
-        """Return whether a held step's turn has come. It also waits for a timer that a pause has stopped since."""
+        """Return whether a held step's turn has come. It also waits for a timer whose tree was stopped since."""
         state = self._state
         hold = state.holds[step.key]
         rivals = [rival for rival in list_rivals_of_end(step.owner) if 0 < self._find_time(rival) < hold.due]
@@ -226,11 +204,10 @@ class Turns:
         self.ready.update((rival.key, None) for rival in rivals if _is_last_reminder(rival))
         last = max(rivals, key=self._find_time)
         self._blocked[last.key][step.key] = None
-        self._note_blocker(last.key)
         if last.key in state.holds:
             if hold.is_released and not self._is_released(last):
                 self._release(last.key)
-        elif not state.is_held(last.owner):
+        elif last.owner.root.key not in state.stopped:
             # That timer may get a later time instead of firing.
             self._blocked[_RETRY][step.key] = None
         return False
@@ -378,7 +355,6 @@ class Turns:
         if not earlier:
             return []
         _, key = max(earlier)
-        self._note_blocker(key)
         if self._is_released(wait):
             # That rival goes first, but must not bring the wait for a partition back.
             hold = self._state.holds.get(key)
@@ -501,9 +477,9 @@ class Turns:
         elif state.now >= self._retry_at:
             self._retry_at = state.now + _RETRY_MS
             self.ready.update(self._blocked.pop(_RETRY, {}))
-            if self._pauses_changed_at != state.pauses_changed_at or self._controls is not state.controls:
+            if self._untimed_change_at != state.untimed_change_at or self._controls is not state.controls:
                 self._controls = state.controls
-                self._pauses_changed_at = state.pauses_changed_at
+                self._untimed_change_at = state.untimed_change_at
                 self.ready.update(dict.fromkeys(state.holds))
             self.progress.wanted.update(partition for partition in state.outboxes if partition in self._blocked)
         self.end_command()

@@ -140,7 +140,6 @@ def test_a_pause_shortens_no_later_deadline():
     cluster.run(100)
 
     cluster.leaders[1].set_time(cluster.now)
-    cluster.leaders[1].set_time(cluster.now)
     cluster.leaders[1].pause_process("process", is_paused=False)
     cluster.run(20)
 
@@ -693,5 +692,5 @@ def test_a_held_timer_that_is_paused_keeps_no_expired_messages():
 
     cluster.run(60)
 
-    assert len(cluster.leaders[AWAY].state.holds) == 2
+    assert not cluster.leaders[AWAY].state.holds
     assert len(cluster.leaders[HOME].state.messages) == 0

@@ -8,8 +8,9 @@ from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.requests import Controls
+from tests.core.paging import Stores, page_out
 from tests.core.partitions import key_at
-from tests.core.waits.races import PAY, A, Outages, model
+from tests.core.waits.races import GO, PAY, A, Outages, model
 from tests.languages.bpmn import build as b
 
 AWAY = 2
@@ -26,6 +27,25 @@ MODELS = {
 }
 # The quick suite has the pause that begins between the two deadlines, and ends after both.
 PAUSES = [pytest.param(*it, marks=() if it == (5, 13) else pytest.mark.faults) for it in combinations([1, 5, 9, 13], 2)]
+
+
+def set_pause(cluster, *, is_paused):
+    """Only this change gets through an outage."""
+    cluster.leaders[1].set_time(cluster.now)
+    cluster.leaders[1].pause_process("process", is_paused=is_paused)
+    cluster.commit(1)
+    cluster.carry(1, AWAY)
+
+
+def pause_in_outage(*steps, down):
+    """Return a cluster that was paused after a deadline of the work, behind which these steps follow."""
+    cluster = Outages(model(*_WORK, [b.boundary("first", "work", SOON), *steps]))
+    cluster.start(AWAY, {"id": key_at(3), "other": key_at(1)})
+    cluster.run(1)
+    cluster.down = set(down)
+    cluster.run(20)
+    set_pause(cluster, is_paused=True)
+    return cluster
 
 
 def walk(file, plan, *, down=(), recovery=0):
@@ -47,10 +67,7 @@ def walk(file, plan, *, down=(), recovery=0):
             with suppress(CommandRejected):
                 cluster.do(AWAY, "complete_job", job_key, b'{"paid": true}')
         elif action != "tick":
-            cluster.leaders[1].set_time(cluster.now)
-            cluster.leaders[1].pause_process("process", is_paused=action == "pause")
-            cluster.commit(1)
-            cluster.carry(1, AWAY)
+            set_pause(cluster, is_paused=action == "pause")
         cluster.run()
     assert not cluster.leaders[AWAY].state.holds
     return sorted(cluster.path)
@@ -77,6 +94,47 @@ def test_two_pauses_within_one_outage_both_count(name, time):
     path = walk(MODELS[name], plan, down={AWAY}, recovery=17)
 
     assert path == walk(MODELS[name], plan)
+
+
+@pytest.mark.parametrize(("down", "is_paged"), [((), False), ((3,), False), ((3,), True), ((AWAY,), True)])
+@pytest.mark.parametrize("event", [b.message("B", "=other"), GO], ids=["message", "signal"])
+@pytest.mark.parametrize("step_count", [0, 30])
+def test_nothing_expires_in_a_pause_behind_a_delayed_timer(tmp_path, monkeypatch, down, is_paged, event, step_count):
+    monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 10)
+    steps = [b.exclusive(f"step{number}") for number in range(step_count)]
+    cluster = pause_in_outage(*steps, b.catch("reply", event), b.service_task("ship"), down=down)
+    cluster.publish("B", key_at(1), ttl=5)
+    cluster.do(1, "broadcast_signal", "go")
+    with Stores(tmp_path) as stores:
+        state = stores.attach(cluster.leaders[AWAY]).state
+        if is_paged:
+            page_out(state)
+        cluster.recover()
+        cluster.run(60)
+        assert not state.ready_jobs.get("ship")
+        assert not cluster.leaders[1].state.messages
+
+        set_pause(cluster, is_paused=False)
+        cluster.run(20)
+
+    assert cluster.path[-1] == "reply"
+
+
+@pytest.mark.parametrize("step", [b.exclusive("step"), b.catch("step", b.timer("PT0S"))], ids=["steps", "timers"])
+def test_a_pause_stops_an_endless_loop_that_is_catching_up(monkeypatch, step):
+    monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 10)
+    monkeypatch.setattr("flowplane_engine.core.waits.pauses._MAX_LATE_STEPS", 30)
+    again = b.exclusive("again"), step, b.exclusive("check"), b.when("=true"), "again"
+    cluster = pause_in_outage(*again, down={3})
+    cluster.recover()
+    cluster.run(8)
+    count = cluster.path.count("step")
+
+    cluster.run(5)
+
+    assert 0 < count == cluster.path.count("step")
+    assert not cluster.leaders[AWAY].state.holds
+    assert not cluster.leaders[AWAY].state.stopped
 
 
 def test_only_the_latest_pauses_are_remembered(monkeypatch):
