@@ -10,15 +10,21 @@ from urllib.parse import urlsplit
 
 import pytest
 import urllib3
+from kubernetes.client import Configuration
 
 from billing.providers import stripe
 from common import tracing
 from common.errors import Temporary
 from config.connections import mail_tokens
 from config.connections.mail import OAuthClient
+from provisioning.backends.engine.stores import identity
 from provisioning.backends.engine.stores.store import BackupStore, StoreClient
+from provisioning.backends.kubernetes.client import api, connection
+from provisioning.backends.kubernetes.client.throttle import Throttle
+from provisioning.backends.kubernetes.objects.kinds import POD
+from provisioning.backends.kubernetes.settings import RequestBudget
 from provisioning.backends.local.client import _SocketClient
-from provisioning.errors import ViewUnreachable
+from provisioning.errors import RegionUnreachable, ViewUnreachable
 from provisioning.monitoring import edges
 from provisioning.workflows import task_counters
 from tenants import outbound, tokens
@@ -130,3 +136,27 @@ def test_an_organization_learns_that_its_provider_fails(url, alice, client, sett
     client.get(urlsplit(provider.callback_url).path, {"state": state, "code": "any"})
     set_role("flowplane_system")
     assert AuditEvent.objects.get(action="identity_provider.failed").organization_id == alice.organization.pk
+
+
+def test_the_client_for_kubernetes(url, monkeypatch):
+    monkeypatch.setattr(api, "TIMEOUT", urllib3.Timeout(SECONDS))
+    region = connection.ApiConnection(Configuration(host=url), urllib3.PoolManager())
+    with pytest.raises(RegionUnreachable, match="not responding"):
+        api.Api(lambda: region, Throttle(RequestBudget())).get(POD, "orders", "engine-0")
+
+
+def test_many_requests_that_one_failover_has_cut_off_pause_a_region_once():
+    throttle = Throttle(RequestBudget(), clock=lambda: 0)
+    for _ in range(16):
+        throttle.record_failure()
+
+    with pytest.raises(RegionUnreachable) as caught:
+        throttle.take_token()
+
+    assert caught.value.retry_after_seconds == 5
+
+
+def test_the_client_for_the_stores_token_service(url, monkeypatch):
+    monkeypatch.setattr(identity, "_TIMEOUT", urllib3.Timeout(SECONDS))
+    with pytest.raises(Temporary, match="token service is not responding"):
+        identity._TokenPool().urlopen("GET", url)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
@@ -38,6 +39,8 @@ from provisioning.backends.kubernetes.objects.names import ENGINE, MANAGER
 from provisioning.errors import RegionUnreachable
 
 TIMEOUT = urllib3.Timeout(connect=2.0, read=8.0)
+SLOW_CONNECT_SECONDS = 5.0
+CONNECT_PAUSE_SECONDS = 20.0
 # Objects per page of a list. A metadata-only object takes one or two kilobytes.
 PAGE_SIZE = 500
 METADATA_PAGE_SIZE = 2000
@@ -83,6 +86,8 @@ class Api:
         self._throttle = throttle
         self._lock = threading.Lock()
         self._connection: ApiConnection | None = None
+        self._connect_failure = ""
+        self._connects_again_at = 0.0
         self._clock_skew_seconds = 0.0
         self.requests = 0
 
@@ -334,8 +339,21 @@ class Api:
     def _get_connection(self) -> ApiConnection:
         with self._lock:
             if self._connection is None:
-                self._connection = self._connect()
+                self._connection = self._connect_unless_paused()
             return self._connection
+
+    def _connect_unless_paused(self) -> ApiConnection:
+        """Pause after a slow failure, or a credential plugin that hangs would take the threads of all regions."""
+        started_at = time.monotonic()
+        if started_at < self._connects_again_at:
+            raise RegionUnreachable(self._connect_failure)
+        try:
+            return self._connect()
+        except RegionUnreachable as error:
+            if time.monotonic() - started_at >= SLOW_CONNECT_SECONDS:
+                self._connect_failure = error.message
+                self._connects_again_at = time.monotonic() + CONNECT_PAUSE_SECONDS
+            raise
 
     def _discard_connection(self, refused: ApiConnection) -> None:
         """Drop a connection whose credentials were rejected, unless another thread already has."""

@@ -6,6 +6,7 @@ Its API classes are not used: responses are read as raw JSON.
 
 from __future__ import annotations
 
+import shutil
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -13,13 +14,16 @@ from typing import Any
 import urllib3
 from kubernetes.client import Configuration
 from kubernetes.client.rest import RESTClientObject
-from kubernetes.config import load_incluster_config, load_kube_config
+from kubernetes.config import load_incluster_config
 from kubernetes.config.config_exception import ConfigException
+from kubernetes.config.kube_config import KubeConfigLoader
 from yaml import YAMLError, safe_load
 
 from common.tls_clients import make_client_context
 from provisioning.backends.kubernetes.objects.values import value_at
 from provisioning.errors import RegionUnreachable
+
+PLUGIN_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,9 +54,7 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
         if kubeconfig is None:
             load_incluster_config(client_configuration=configuration)  # type: ignore[no-untyped-call]
         else:
-            load_kube_config(  # type: ignore[no-untyped-call]
-                str(kubeconfig), client_configuration=configuration, persist_config=False
-            )
+            _load_kubeconfig(kubeconfig, configuration)
             if not (configuration.api_key or configuration.cert_file):
                 _refuse_failed_plugin(kubeconfig)
         if "://" not in str(configuration.host):
@@ -71,12 +73,23 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
     return ApiConnection(configuration, http)
 
 
+def _load_kubeconfig(kubeconfig: Path, configuration: Configuration) -> None:
+    content = safe_load(kubeconfig.read_text())
+    plugin = value_at(_find_current_user(content), "exec")
+    if isinstance(plugin, dict) and (timeout := shutil.which("timeout")):
+        # The package would wait for ever for a plugin whose token service is silent.
+        plugin["args"] = ["-s", "KILL", f"{PLUGIN_SECONDS:g}", plugin["command"], *(plugin.get("args") or ())]
+        plugin["command"] = timeout
+    loader = KubeConfigLoader(content, config_base_path=str(kubeconfig.absolute().parent))  # type: ignore[no-untyped-call]
+    loader.load_and_set(configuration)  # type: ignore[no-untyped-call]
+
+
 def _refuse_failed_plugin(kubeconfig: Path) -> None:
     """Raise `RegionUnreachable` if a kubeconfig that gave no credentials names a plugin.
 
     The `kubernetes` package only logs a plugin's failure, and would send anonymous requests.
     """
-    user = _read_current_user(kubeconfig)
+    user = _find_current_user(safe_load(kubeconfig.read_text()))
     plugin = value_at(user, "exec.command") or value_at(user, "auth-provider.name")
     if plugin:
         raise RegionUnreachable(
@@ -85,8 +98,7 @@ def _refuse_failed_plugin(kubeconfig: Path) -> None:
         )
 
 
-def _read_current_user(kubeconfig: Path) -> object:
-    content = safe_load(kubeconfig.read_text())
+def _find_current_user(content: Any) -> object:
     contexts = {entry["name"]: entry.get("context") for entry in content["contexts"]}
     users = {entry["name"]: entry.get("user") for entry in content.get("users") or ()}
     return users.get(value_at(contexts[content["current-context"]], "user"))

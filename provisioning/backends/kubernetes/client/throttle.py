@@ -82,6 +82,9 @@ class Throttle:
         that period probes the region.
         """
         with self._lock:
+            # The requests that were in flight together have all met the same fault.
+            if self._failures >= FAILURES_TO_OPEN and self._clock() < self._blocked_until:
+                return
             self._failures += 1
             excess = self._failures - FAILURES_TO_OPEN
             if excess >= 0:

@@ -11,9 +11,12 @@ import yaml
 from django.conf import settings
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.client import api, connection
 from provisioning.backends.kubernetes.client.connection import connect
 from provisioning.backends.kubernetes.client.errors import error_from_response
-from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.client.throttle import Throttle
+from provisioning.backends.kubernetes.objects.kinds import POD
+from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget
 from provisioning.errors import RegionUnreachable
 
 UNREADABLE = "The credentials for this region cannot be read."
@@ -99,6 +102,22 @@ def test_a_plugin_that_gives_no_credentials_is_named(tmp_path: Path, user: dict[
     with pytest.raises(RegionUnreachable, match=f"credential plugin “{plugin}”") as caught:
         read_record_with(file)
     assert "hidden" not in caught.value.message
+
+
+def test_a_plugin_that_hangs_is_stopped_and_not_started_for_each_request(tmp_path, monkeypatch):
+    monkeypatch.setattr(connection, "PLUGIN_SECONDS", 0.1)
+    monkeypatch.setattr(api, "SLOW_CONNECT_SECONDS", 0.1)
+    user = {"exec": {"apiVersion": PLUGIN_API, "command": "sh", "args": ["-c", "sleep 3600; true"]}}
+    file = tmp_path / "r.yaml"
+    file.write_text(config({"server": CLOSED_PORT_URL}, user))
+    attempts = []
+    client = api.Api(lambda: attempts.append(file) or connect(file), Throttle(RequestBudget()))
+
+    for _ in range(3):
+        with pytest.raises(RegionUnreachable, match="credential plugin “sh”"):
+            client.get(POD, "orders", "engine-0")
+
+    assert len(attempts) == 1
 
 
 def test_a_working_plugin_gives_its_token(tmp_path: Path) -> None:
