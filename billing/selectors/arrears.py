@@ -16,7 +16,9 @@ from billing.providers import has_provider
 from billing.selectors.balances import query_unpaid
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.service import find_rules
+from billing.selectors.uncovered import is_uncovered
 from common.errors import Conflict
+from tenants.db_time import database_now
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +81,11 @@ def refuse_transfer_of_debt(organization_id: UUID, **_: Any) -> None:
         raise Conflict(
             "An invoice is overdue or waits for billing details, and that would restrict the new owner’s other "
             "organizations. Settle it first, on the page “Invoices”."
+        )
+    if find_rules() and is_uncovered(organization_id, database_now()):
+        raise Conflict(
+            "The organization uses more than its plan includes, and the new owner would answer for that. First add "
+            "the card or get the approval that the plan requires."
         )
 
 

@@ -504,3 +504,14 @@ def test_a_cluster_whose_backups_lack_the_history_is_not_deleted(market, ada):
 
     assert old.pk in market.region.clusters
     assert "whose backups lack the history" in SanctionCase.objects.get().waits_for
+
+
+def test_use_beyond_the_allowance_cannot_be_handed_to_a_bystander(market, api):
+    person = market.sign_up()
+    market.start_instances(market.create(person, "micro"), 1_000_000)
+    market.pass_days(1)
+    body = {"member_id": make_person(person.organization).membership.pk}
+
+    response = api(person).post("/api/v1/organizations/current/transfer", body, format="json")
+
+    assert response.status_code == 409
