@@ -67,7 +67,9 @@ class ProviderForm(NewMemberLimitsForm):
     def __init__(
         self, data: Any, *, protocol: str, provider: Any, groups: dict[str, str], clusters: Iterable[tuple[UUID, str]]
     ) -> None:
-        super().__init__(data, clusters=clusters, limits=Limits.from_json(provider and provider.default_limits))
+        # A new provider proposes no cluster, so that a missing claim or a mistaken mapping opens nothing.
+        limits = Limits.from_json(provider.default_limits) if provider else Limits(frozenset(), frozenset())
+        super().__init__(data, clusters=clusters, limits=limits)
         names = list(self.declared_fields)
         self.order_fields([*names[: names.index("default_role") + 1], "is_limited", "stages", "clusters"])
         self._group_ids = {fold_name(name): group_id for group_id, name in groups.items()}

@@ -115,6 +115,7 @@ def test_both_protocols_bring_a_member_with_groups(database, tmp_path):
             page.goto(f"{url}/identity-provider?protocol={protocol}")
             checker.check()
             page.get_by_label("Role at the first sign-in").select_option("developer")
+            page.get_by_label("Limit new members").uncheck()
             page.get_by_label("Require this provider").check()
             submit("Save provider", name="Keycloak", group_mappings="sellers = Sales", **fields)
             expect(page.get_by_text("Provider saved")).to_be_visible()

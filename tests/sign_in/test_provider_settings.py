@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from socketserver import BaseRequestHandler, UDPServer
 from threading import Thread
 
@@ -10,6 +11,7 @@ from dns import message, rcode, resolver, rrset
 
 from tenants.models import AuditEvent, Domain
 from tenants.services import groups
+from tenants.services.federation import domains
 from tests.factories import make_person
 from tests.sign_in.saml_provider import KEY, SAML, SETTINGS, enter, make_provider
 from tests.sign_in.visitor import signed_in_as
@@ -118,3 +120,22 @@ def test_a_bad_setting_names_its_field_and_changes_nothing(alice, charlie, api):
         assert client.patch(PROVIDER, {"certificates": KEY["cert"].replace("\n", separator)}, "json").json() == before
     domain = f"/api/v1/domains/{Domain.objects.get().pk}"
     assert [client.delete(it).status_code for it in (domain, PROVIDER, domain)] == [409, 204, 204]
+
+
+def test_a_silent_name_server_gets_a_clear_error(alice, api, zone, monkeypatch):
+    monkeypatch.setattr(domains, "DNS_SECONDS", 0.1)
+    domain = api(alice).post("/api/v1/domains", {"name": "corp.example"}, "json").json()
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 0))
+        resolver.default_resolver.port = silent.getsockname()[1]
+
+        response = api(alice).post(f"/api/v1/domains/{domain['id']}/verify")
+
+    assert "DNS gave no answer" in response.text
+
+
+def test_a_new_provider_proposes_no_cluster_for_new_members(alice, browser):
+    form = browser(alice).get("/identity-provider?protocol=saml").context["form"]
+
+    assert form["is_limited"].value()
+    assert form["stages"].value() == []
