@@ -16,7 +16,16 @@ from django.db.models.functions import Coalesce, Now
 
 from provisioning import conditions as derived
 from provisioning import sql
-from provisioning.domain.enums import BackupDamage, BackupReason, BackupState, FormerState, PauseReason, Stage
+from provisioning.domain.enums import (
+    BackupDamage,
+    BackupReason,
+    BackupState,
+    FormerState,
+    OperationKind,
+    OperationState,
+    PauseReason,
+    Stage,
+)
 from provisioning.domain.health import Health
 from provisioning.domain.layouts import DataLayout, growth_of
 from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
@@ -475,6 +484,19 @@ class Backup(OwnedByOrganization):
     def taken_at(self) -> datetime:
         """The time whose data it holds."""
         return self.as_of or self.created_at
+
+    def has_unchecked_history(self) -> bool:
+        """Return whether it has history, but has passed no restore test on a release that notices a loss of that."""
+        if supports(self.release_id, Feature.RESTORE_LOSSES) or not supports(self.release_id, Feature.KEPT_HISTORY):
+            return False
+        copies = self.drills.filter(
+            organization=self.organization_id,
+            operations__kind=OperationKind.CREATE,
+            operations__state=OperationState.SUCCEEDED,
+        )
+        return not any(
+            supports(version, Feature.RESTORE_LOSSES) for version in copies.values_list("release", flat=True)
+        )
 
 
 # The tables that a claim returns, by their aliases in the statement.

@@ -16,7 +16,7 @@ from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, Stage, StepKind
 from provisioning.domain.releases import CURRENT_RELEASE, Feature, supports
 from provisioning.domain.spec import Lifecycle, RestoreFault
-from provisioning.errors import BackupNotUsable, UpgradeFailed
+from provisioning.errors import BackupNotUsable, NoRegionAvailable, UpgradeFailed
 from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
@@ -42,7 +42,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "", despite_su
         NotFound: no such backup in the organization.
         BackupNotUsable: the backup is not complete.
         OperationInProgress: the organization already has a restore test in progress.
-        NoRegionAvailable: the backup's region is full.
+        NoRegionAvailable: the backup's region is full, or cannot run the release that the test needs.
         InMaintenance: the backup's region is in maintenance, so recovery time cannot be measured.
     """
     actor.require(policy.permission_for_backup(policy.BackupUse.TEST))
@@ -63,6 +63,8 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "", despite_su
     row = _build_copy(backup)
     if release:
         row.release = Release.objects.get(pk=release)
+    elif row.release_id != backup.release_id:
+        _require_later_release(backup, row.release)
     row.audience = tenancy.open_audience(
         organization_id=row.organization_id, audience_id=row.pk, token_version=row.first_token_version
     )
@@ -79,6 +81,15 @@ def _choose_release(backup: Backup) -> str:
     if supports(backup.release_id, Feature.KEPT_HISTORY):
         return next(version for version in candidates if supports(version, Feature.RESTORE_LOSSES))
     return choose_erasing_release(backup, backup.release_id, instead=backup.cluster.release_id)
+
+
+def _require_later_release(backup: Backup, release: Release) -> None:
+    """Refuse a test whose failure would say nothing about the backup."""
+    if release.is_stopped or not backup.cluster.region.capacity.has_release(release.pk):
+        raise NoRegionAvailable(
+            f"A test of this backup needs release {release}, which is stopped or not installed in its region. Ask an "
+            "operator for that release, or try the backup by restoring it into a new cluster."
+        )
 
 
 def _build_copy(backup: Backup) -> Cluster:
@@ -164,6 +175,9 @@ def record_failure(row: Cluster, message: str, *, fault: RestoreFault | None = N
     backup = Backup.objects.filter(pk=row.drill_of_id)
     backup.update(error_message=f"The last restore test failed. {message}")
     # Our own outage says nothing about the backup, and retention spares only one that has passed.
+    if fault is None:
+        # Nor does a later release that fails to start.
+        backup = backup.filter(release=row.release_id)
     if fault not in (RestoreFault.STORE_UNAVAILABLE, RestoreFault.HISTORY_UNCHECKED):
         backup.update(verified_at=None, recovery_seconds=None, loss_seconds=None)
     delete_copy(row)

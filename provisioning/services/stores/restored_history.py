@@ -63,7 +63,9 @@ def _judge_loss(result: ReconcileResult, backend: ClusterBackend, backup: Backup
     if EPOCH + lost_at_ms * MILLISECOND <= (manifest or backup).taken_at:
         return result
     # Unless the backup admits the gap, the copy's release may have caused it.
-    fault = RestoreFault.HISTORY_INCOMPLETE if manifest and manifest.has_gap else None
+    # Earlier releases admit none. A release that loses history still passes no rehearsal, because no copy is whole.
+    is_backups_gap = (manifest and manifest.has_gap) or not supports(backup.release_id, Feature.RESTORE_LOSSES)
+    fault = RestoreFault.HISTORY_INCOMPLETE if is_backups_gap else None
     return result.as_failed_restore(_INCOMPLETE, fault)
 
 

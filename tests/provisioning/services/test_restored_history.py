@@ -12,7 +12,8 @@ from common.errors import Temporary
 from provisioning import services
 from provisioning.backends.engine.figures import read_figures
 from provisioning.domain.releases import CURRENT_RELEASE
-from provisioning.models import Backup, Cluster, WaveMember
+from provisioning.errors import NoRegionAvailable
+from provisioning.models import Backup, Cluster, Release, WaveMember
 from provisioning.services.cluster import schedules
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import manifest_of
@@ -126,3 +127,46 @@ def test_a_rehearsal_blames_the_release_unless_the_backup_admits_its_gap(region,
     backup.refresh_from_db()
     assert WaveMember.objects.get(rehearsal__cluster=copy).status == status
     assert bool(backup.error_message) is has_gap
+
+
+@pytest.fixture
+def older_backup(alice, region, settings):
+    """A backup of release 1.8.0, with a test from before Flowplane's upgrade."""
+    settings.BACKUP_STORE = STORE
+    offer_release("1.8.0")
+    backup = create_backup(alice, create_healthy(alice, cluster_request(release="1.8.0")))
+    Backup.objects.update(verified_at=Now(), recovery_seconds=1, loss_seconds=1)
+    return backup
+
+
+def test_a_stopped_release_tests_no_older_backup(alice, older_backup):
+    Release.objects.filter(pk=CURRENT_RELEASE).update(is_stopped=True)
+
+    with pytest.raises(NoRegionAvailable, match=f"needs release {CURRENT_RELEASE}"):
+        services.drill_backup(actor=alice.actor, backup_id=older_backup.pk)
+
+
+def test_a_later_release_that_does_not_start_leaves_the_earlier_result(alice, older_backup):
+    services.drill_backup(actor=alice.actor, backup_id=older_backup.pk)
+    Cluster.objects.update(created_at=Now() - timedelta(hours=2))
+
+    assert schedules.fail_timed_out_drills() == 1
+    assert Backup.objects.get().verified_at is not None
+
+
+def test_an_older_backup_without_its_history_loses_its_earlier_result(alice, region, older_backup):
+    report(region, history_losses=[make_loss("damage", in_seconds=60)])
+
+    reconcile(services.drill_backup(actor=alice.actor, backup_id=older_backup.pk))
+
+    assert Backup.objects.get().verified_at is None
+
+
+def test_the_page_tells_an_earlier_test_from_one_that_has_checked_the_history(alice, region, older_backup, browser):
+    page = f"/backups/{older_backup.pk}"
+    assert "has not checked the history" in browser(alice).get(page).text
+    report(region)
+
+    reconcile(services.drill_backup(actor=alice.actor, backup_id=older_backup.pk))
+
+    assert "has not checked the history" not in browser(alice).get(page).text
