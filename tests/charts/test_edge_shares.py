@@ -9,11 +9,11 @@ from uuid import uuid4
 
 import pytest
 
-from embedded.http_client import wait_for
 from provisioning.backends.engine import tls
 from provisioning.models import KeptFigures
 from provisioning.monitoring import edges
 from tests.provisioning.backends.conftest import make_authority
+from tests.waiting import wait_until
 from tools.edge import DOMAIN, LOOPBACK, running_edge
 
 pytestmark = pytest.mark.servers
@@ -55,10 +55,6 @@ def edge(tmp_path, engine_port):
 def held():
     with ExitStack() as connections:
         yield connections
-
-
-def wait_until(check):
-    wait_for(lambda: check() or None, seconds=60, what="The edge")
 
 
 def open_all(edge, held, cluster_id):

@@ -750,7 +750,7 @@ def test_error_in_after_restore_aborts_the_restore(
 # --- Killed commands ---
 
 
-def wait_until(condition: Callable[[], bool], process: subprocess.Popen[str]) -> None:
+def wait_unless_exited(condition: Callable[[], bool], process: subprocess.Popen[str]) -> None:
     """Wait until the condition is true or the command has exited."""
     while not condition() and process.poll() is None:
         time.sleep(0.01)
@@ -776,7 +776,7 @@ def test_a_killed_backup_leaves_no_archive_and_the_next_one_works(
     unfinished = path.with_name(f".{path.name}.unfinished")
     arguments = ("installation_backup", "--to", path, "--recipient", installation.recipient)
     with installation.start(*arguments) as process:
-        wait_until(unfinished.exists, process)
+        wait_unless_exited(unfinished.exists, process)
         time.sleep(later_seconds)
         kill(process)
     if path.exists():  # it finished before the kill, so it must be valid
@@ -824,8 +824,8 @@ def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
     with installation.connect(database="postgres") as monitor:
         with installation.start(*installation.restore_arguments(saved)) as process:
             # Some later stages need a new connection for each check, which is expensive.
-            wait_until(restore_stages(installation, monitor)["created"], process)
-            wait_until(restore_stages(installation, monitor)[stage], process)
+            wait_unless_exited(restore_stages(installation, monitor)["created"], process)
+            wait_unless_exited(restore_stages(installation, monitor)[stage], process)
             kill(process)
         wait_for_disconnect(monitor)
         is_new = restore_stages(installation, monitor)["swapped"]()
@@ -855,10 +855,10 @@ def test_restore_killed_during_the_swap_keeps_the_old_database(
     old = installation.checksums()
     with installation.connect(database="postgres") as monitor:
         with installation.start(*installation.restore_arguments(saved)) as process:
-            wait_until(restore_stages(installation, monitor)["created"], process)
+            wait_unless_exited(restore_stages(installation, monitor)["created"], process)
             with installation.connect("flowplane_app"):
                 waiting = "SELECT 1 FROM pg_stat_activity WHERE query LIKE 'ALTER DATABASE%' AND state = 'active'"
-                wait_until(lambda: bool(monitor.execute(waiting).fetchone()), process)
+                wait_unless_exited(lambda: bool(monitor.execute(waiting).fetchone()), process)
                 assert process.poll() is None
                 kill(process)
         wait_for_disconnect(monitor)
@@ -873,7 +873,7 @@ def test_client_that_connects_during_a_restore_keeps_the_old_database(
         installation.connect(database="postgres") as monitor,
         installation.start(*installation.restore_arguments(saved), **files) as process,
     ):
-        wait_until(restore_stages(installation, monitor)["created"], process)
+        wait_unless_exited(restore_stages(installation, monitor)["created"], process)
         with installation.connect("flowplane_app"):
             output = process.communicate()[0]
     assert process.returncode == 1
@@ -887,7 +887,7 @@ def test_an_interrupted_restore_cleans_up(installation: Installation, saved: Pat
         previous_handler = signal.signal(signal.SIGINT, signal.default_int_handler)
         with installation.start(*installation.restore_arguments(saved)) as process:
             signal.signal(signal.SIGINT, previous_handler)
-            wait_until(restore_stages(installation, monitor)["created"], process)
+            wait_unless_exited(restore_stages(installation, monitor)["created"], process)
             process.send_signal(signal.SIGINT)
             process.communicate()
         assert process.returncode != 0

@@ -10,7 +10,6 @@ import pytest
 from cryptography.fernet import Fernet
 
 from embedded.certificates import authority_key_file
-from embedded.http_client import wait_for
 from embedded.keyring import secret_file
 from embedded.machine import running
 from provisioning import trust
@@ -21,6 +20,7 @@ from tests.e2e.stack import Stack, temporary_machine
 from tests.e2e.traffic import Traffic
 from tests.provisioning.backends.conftest import make_authority
 from tests.provisioning.backends.tokens import EngineClient
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -57,24 +57,24 @@ def restart(stack, **values):
             secret_file(stack.home, name).write_text(value)
 
 
-def wait_until(check):
-    return wait_for(lambda: check() or None, seconds=240, what="The expected state", min_pause=1)
+def poll_slowly(check):
+    return wait_until(check, seconds=240, min_pause=1)
 
 
 def wait_for_record(stack, cluster, condition, *values):
     """Ask the database, because starting `check_keys` again and again would take much longer."""
     query = f"SELECT 1 FROM provisioning_clusterkeys WHERE cluster_id = %s AND checked_at IS NOT NULL AND {condition}"
     with stack.superuser() as database:
-        wait_until(lambda: database.execute(query, (cluster.id, *values)).fetchone())
+        poll_slowly(lambda: database.execute(query, (cluster.id, *values)).fetchone())
 
 
 def ask_view(cluster, method, path, body=None):
-    return wait_until(lambda: cluster.customer.request(method, f"{cluster.path}/view/{path}", body))
+    return poll_slowly(lambda: cluster.customer.request(method, f"{cluster.path}/view/{path}", body))
 
 
 def run_restore_test(cluster, backup):
     customer = cluster.customer
-    return customer.wait_for_operation(wait_until(lambda: customer.request("POST", f"/backups/{backup}/drill")).json())
+    return customer.wait_for_operation(poll_slowly(lambda: customer.request("POST", f"/backups/{backup}/drill")).json())
 
 
 def test_after_a_new_master_key_only_earlier_backups_need_the_old_one(stack, cluster, traffic):
@@ -83,7 +83,7 @@ def test_after_a_new_master_key_only_earlier_backups_need_the_old_one(stack, clu
     ask_view(cluster, "PUT", "secrets/PASSWORD", {"value": "a long password"})
     ask_view(cluster, "POST", "erasures", {"business_key": "ann"})
     earlier = cluster.back_up()
-    wait_until((cluster.stored / "erasures/sealed").exists)
+    poll_slowly((cluster.stored / "erasures/sealed").exists)
 
     restart(stack, master_keys=f"{old},{new}")
     restart(stack, master_keys=f"{new},{old}")
@@ -126,7 +126,7 @@ def test_tokens_of_both_signing_keys_work_until_the_old_one_retires(stack, clust
     stack.manage("system", "rotate_signing_key")
     with stack.superuser() as database:
         (kid,) = database.execute("SELECT kid FROM tenants_signingkey WHERE retires_at IS NULL").fetchone()
-        wait_until(lambda: kid in published.read_text())
+        poll_slowly(lambda: kid in published.read_text())
         # In place of ten minutes, and then of a token's lifetime.
         database.execute("UPDATE tenants_signingkey SET activates_at = now() WHERE kid = %s", [kid])
         traffic.wait_for_calls()
@@ -135,7 +135,7 @@ def test_tokens_of_both_signing_keys_work_until_the_old_one_retires(stack, clust
         database.execute("UPDATE tenants_signingkey SET retires_at = now() WHERE kid != %s", [kid])
 
     with connect(stack, cluster) as client:
-        wait_until(lambda: client.probe(old_token) == "UNAUTHENTICATED")
+        poll_slowly(lambda: client.probe(old_token) == "UNAUTHENTICATED")
 
 
 def test_a_cluster_resumes_with_a_new_secret_and_its_data(stack, cluster):
@@ -164,7 +164,7 @@ def test_engines_change_to_a_new_certificate_authority(stack, cluster, traffic, 
     restart(stack)
 
     wait_for_record(stack, cluster, "authority = %s", new)
-    wait_until(lambda: f"Certificate authority {old}: Not needed" in stack.manage("system", "check_keys"))
+    poll_slowly(lambda: f"Certificate authority {old}: Not needed" in stack.manage("system", "check_keys"))
     token = stack.access_token(cluster.variables)
     with EngineClient(cluster.variables["ZEEBE_ADDRESS"], tmp_path / "ca.pem", token) as client:
         client.deploy()

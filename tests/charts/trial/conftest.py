@@ -21,7 +21,7 @@ import pytest
 from embedded.http_client import confirmation_path, wait_for
 from embedded.setup import VENV
 from tests.charts.trial import commands
-from tests.charts.trial.terminal import CONSOLE, WAIT_SECONDS, Terminal, is_console_served, wait_until
+from tests.charts.trial.terminal import CONSOLE, WAIT_SECONDS, Terminal, is_console_served, poll_slowly
 from tests.e2e.stack import Customer
 from tests.kubernetes import Kubernetes, Namespace, eventually
 from tests.provisioning.backends.faults.control_plane import plane
@@ -145,7 +145,7 @@ def like_production(flowplane: Namespace, engines: Namespace, reader: Customer, 
         for namespace in (flowplane, engines):
             running = "--field-selector=status.phase=Running"
             namespace.kubectl("wait", "pods", running, "--for=condition=Ready", "--timeout=300s")
-        wait_until(is_console_served)
+        poll_slowly(is_console_served)
         reader.wait_for_phase(cluster.removeprefix("/clusters/"), "healthy")
         yield
     finally:

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import requests
 
-from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT
 from tests.charts.trial import commands
+from tests.waiting import wait_until
 
 CONSOLE = re.findall(r"Open <(.+)> and sign up", commands.PAGE)[0]
 WAIT_SECONDS = 600
@@ -44,6 +44,6 @@ def is_console_served() -> bool:
     return False
 
 
-def wait_until(check: Callable[[], object]) -> None:
+def poll_slowly(check: Callable[[], object]) -> None:
     """Poll slowly, because most checks start a program in a pod."""
-    wait_for(lambda: check() or None, seconds=WAIT_SECONDS, what="The expected state", min_pause=5)
+    wait_until(check, seconds=WAIT_SECONDS, min_pause=5)

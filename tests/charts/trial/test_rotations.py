@@ -17,7 +17,7 @@ from embedded.setup import CHECKOUT
 from provisioning import trust
 from tenants.tokens.fingerprints import fingerprint_of
 from tests.charts.trial import commands, pods
-from tests.charts.trial.terminal import WAIT_SECONDS, is_console_served, wait_until
+from tests.charts.trial.terminal import WAIT_SECONDS, is_console_served, poll_slowly
 from tests.e2e.traffic import Traffic
 from tests.kubernetes import eventually
 from tests.provisioning.backends.conftest import make_authority
@@ -62,7 +62,7 @@ class Trial:
         self.variables = reader.create_credential(cluster.removeprefix("/clusters/"))
         self.variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"] = str(self.trusted)
         self._web = f"http://{flowplane.get('service/web')['spec']['clusterIP']}"
-        wait_until(lambda: reader.request("PUT", f"{cluster}/view/secrets/PASSWORD", {"value": "a long password"}))
+        poll_slowly(lambda: reader.request("PUT", f"{cluster}/view/secrets/PASSWORD", {"value": "a long password"}))
         self.earlier_backup = self.back_up()
 
     def restart(self):
@@ -70,7 +70,7 @@ class Trial:
         self.terminal.run(RESTART)
         for name in PROCESSES:
             self.flowplane.kubectl("rollout", "status", f"deployment/{name}", "--timeout=500s")
-        wait_until(lambda: earlier.isdisjoint(pods.count_restarts(self.flowplane, *OF_PROCESSES)))
+        poll_slowly(lambda: earlier.isdisjoint(pods.count_restarts(self.flowplane, *OF_PROCESSES)))
 
     def set_keys(self, *lists):
         entries = {name: ",".join(keys[name] for keys in lists) for name in NEW_KEYS}
@@ -100,7 +100,7 @@ class Trial:
         return self.reader.api("GET", f"{self.cluster}/backups")["items"][0]["id"]
 
     def wait_for_file(self, path, text):
-        wait_until(lambda: all(self.engines.can(f"engine-{node}", "grep", "-qF", text, path) for node in range(3)))
+        poll_slowly(lambda: all(self.engines.can(f"engine-{node}", "grep", "-qF", text, path) for node in range(3)))
 
     def probe_nodes(self, token):
         """Return what the nodes answer a client that trusts only the new authority."""
@@ -182,14 +182,14 @@ def test_after_the_second_restart_only_earlier_backups_need_an_old_key(trial, fl
     for role in ("app", "system"):
         pods.run_sql(flowplane, DROP_LOGIN.replace("flowplane_app", f"flowplane_{role}"))
     pods.manage(flowplane, "rotate_signing_key")
-    wait_until(have_nodes_changed)
+    poll_slowly(have_nodes_changed)
 
     report = pods.manage(flowplane, "check_keys")
     old = {name: fingerprint_of(key) for name, key in trial.old_keys.items()}
     assert re.search(rf"{old['master-keys']}: Still needed\n  Cluster \S+ backups .*\nPepper", report), report
     for fingerprint in (old["credential-pepper"], old["secret-key"], *trust.list_fingerprints(trial.old_certificate)):
         assert f"{fingerprint}: Not needed" in report
-    wait_until(lambda: trial.probe_nodes(trial.fetch_token()) == {"OK"})
+    poll_slowly(lambda: trial.probe_nodes(trial.fetch_token()) == {"OK"})
 
 
 def test_the_nodes_accept_tokens_of_both_signing_keys(trial, flowplane, load):
@@ -209,7 +209,7 @@ def test_without_the_old_secrets_a_new_backup_is_whole_and_the_earlier_ones_aler
 
     trial.restart()
 
-    wait_until(lambda: pods.list_alerts(flowplane) & {"cluster_key", "database_key"} == {"cluster_key"})
+    poll_slowly(lambda: pods.list_alerts(flowplane) & {"cluster_key", "database_key"} == {"cluster_key"})
     trial.change(f"/backups/{trial.back_up()}/drill")
     assert "PASSWORD" in trial.reader.request("GET", f"{trial.cluster}/view/secrets").text
     assert "cmd=brpop" in pods.run_redis(flowplane, NEW_PASSWORD, "CLIENT LIST")
@@ -223,9 +223,9 @@ def test_putting_the_master_key_back_ends_the_alert(trial, flowplane, load):
 
     trial.restart()
 
-    wait_until(lambda: "cluster_key" not in pods.list_alerts(flowplane))
+    poll_slowly(lambda: "cluster_key" not in pods.list_alerts(flowplane))
     # The previous restore test may still be deleting its copy.
-    wait_until(lambda: trial.reader.request("POST", f"/backups/{trial.earlier_backup}/drill?dry_run=true").ok)
+    poll_slowly(lambda: trial.reader.request("POST", f"/backups/{trial.earlier_backup}/drill?dry_run=true").ok)
     trial.change(f"/backups/{trial.earlier_backup}/drill")
 
 
@@ -263,5 +263,5 @@ def test_a_migration_runs_with_the_owners_new_password(trial, flowplane):
     trial.terminal.run(commands.UPGRADE)
 
     assert [job["status"]["succeeded"] for job in flowplane.get("jobs")["items"]] == [1]
-    wait_until(is_console_served)
+    poll_slowly(is_console_served)
     assert trial.reader.is_signed_in

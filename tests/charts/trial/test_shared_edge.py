@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 import pytest
 
 from tests.charts.trial.pods import count_restarts, list_alerts
-from tests.charts.trial.terminal import wait_until
+from tests.charts.trial.terminal import poll_slowly
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
@@ -35,5 +35,5 @@ def test_a_greedy_cluster_gets_its_share_and_raises_an_alert_while_its_console_w
         # Flowplane's own few connections count as used.
         assert SHARE - 25 < count <= SHARE
         assert reader.request("GET", f"{cluster}/view/instances").ok
-        wait_until(lambda: list_alerts(flowplane) & {"edge_crowded", "edge_down"} == {"edge_crowded"})
+        poll_slowly(lambda: list_alerts(flowplane) & {"edge_crowded", "edge_down"} == {"edge_crowded"})
         assert count_restarts(flowplane, *EDGE) == restarts

@@ -16,7 +16,7 @@ from embedded.home import locate
 from embedded.installing.conda import provide_prefix
 from provisioning.backends.engine.stores.key_scope import issue_key
 from provisioning.backends.engine.stores.store import BackupStore, StoreClient
-from tests.provisioning.backends.conftest import wait_until
+from tests.waiting import wait_until
 from tools.scratch import free_port
 
 

@@ -30,8 +30,9 @@ from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.domain.spec import ReleaseState
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable, ReleaseUnavailable
 from tests.engine_releases import CURRENT_RELEASE
-from tests.provisioning.backends.conftest import SMALL, ignores_termination, wait_until
+from tests.provisioning.backends.conftest import SMALL, ignores_termination
 from tests.provisioning.backends.contract import await_change, await_observed, follow
+from tests.waiting import wait_until
 
 STARTER = """
 import os, pickle, signal, sys

@@ -2,7 +2,7 @@
 
 from provisioning.backends.local.launch import EARLIER_LOG, EARLIER_LOG_BYTES
 from tests.engine_releases import CURRENT_RELEASE
-from tests.provisioning.backends.conftest import wait_until
+from tests.waiting import wait_until
 
 
 def test_earlier_output_is_kept_up_to_a_size_and_each_exit_is_reported(harness):

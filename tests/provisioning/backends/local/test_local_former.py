@@ -17,8 +17,8 @@ from provisioning.domain.former import FormerEngine
 from provisioning.errors import Fenced, NoCapacity, RegionUnreachable
 from provisioning.former import local as former
 from tests.former_engine import former_cluster
-from tests.provisioning.backends.conftest import wait_until
 from tests.provisioning.forking import is_killed_during
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

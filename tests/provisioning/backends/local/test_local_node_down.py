@@ -19,7 +19,8 @@ from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.domain.spec import STOP_GRACE_SECONDS, UNREACHABLE_SECONDS
 from provisioning.errors import PortTaken, RegionUnreachable
-from tests.provisioning.backends.conftest import THREE_NODES, wait_until
+from tests.provisioning.backends.conftest import THREE_NODES
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

@@ -26,8 +26,9 @@ from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable
 from provisioning.planner import StopEngine, next_action
 from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import former_cluster
-from tests.provisioning.backends.conftest import SMALL, THREE_NODES, wait_until
+from tests.provisioning.backends.conftest import SMALL, THREE_NODES
 from tests.provisioning.backends.contract import await_change, converge, follow
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

@@ -23,7 +23,7 @@ from provisioning.models import Size
 from provisioning.planner import DiscardPrevious, next_action
 from tenants.models import AuditEvent
 from tests.operator_site.operators import act
-from tests.provisioning.backends.conftest import THREE_NODES, local_region, wait_until
+from tests.provisioning.backends.conftest import THREE_NODES, local_region
 from tests.provisioning.backends.contract import converge
 from tests.provisioning.backends.contract_harnesses import (
     BROKEN,
@@ -38,6 +38,7 @@ from tests.provisioning.backends.contract_harnesses import (
 from tests.provisioning.backends.ledger import Ledger, retried
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import reconcile_now, reloaded
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.engine, pytest.mark.chaos, pytest.mark.timeout(900)]
 

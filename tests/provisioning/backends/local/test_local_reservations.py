@@ -10,7 +10,8 @@ from common.errors import Temporary
 from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.stopping import kill_node
 from provisioning.errors import NoCapacity, RegionUnreachable
-from tests.provisioning.backends.conftest import SMALL, LocalHarness, wait_until
+from tests.provisioning.backends.conftest import SMALL, LocalHarness
+from tests.waiting import wait_until
 
 
 @pytest.fixture
