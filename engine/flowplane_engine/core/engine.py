@@ -10,6 +10,7 @@ from __future__ import annotations
 from io import BytesIO
 from typing import TYPE_CHECKING, Self, assert_never
 
+import msgspec
 from msgspec.structs import replace
 
 from flowplane_engine.core.commands import attachments, start_keys, task_work
@@ -308,6 +309,15 @@ class Engine:
         for request in repeated:
             self._deferred.receive(sender, request)
         self._job_limits.settle(repeats=True)
+
+    def send_again(self, receiver: int, missed: Iterable[requests.PartitionRequest]) -> None:
+        """Send a partition some of what it has missed (`core.commands.missed_changes`), as much as fits a batch."""
+        may_go_on = start_slice(self._tokens)
+        for request in missed:
+            if not may_go_on():
+                return
+            self._tokens.written_bytes += len(msgspec.msgpack.encode(request))
+            self._tokens.send(receiver, request)
 
     def settle_job_limits(self) -> bool:
         """Ask for shares of job limits, or give them back. Call this after handing out jobs, until it returns False."""

@@ -188,7 +188,7 @@ def test_a_version_that_fails_during_an_upgrade_is_a_problem_until_it_is_deleted
     cluster.run(30)
 
     defect = find_defects_in([state])[2]
-    assert (defect.work, defect.is_retried, state.format) == ("version 1 of the process “process”", False, 1)
+    assert (defect.work, state.format) == ("version 1 of the process “process”", 1)
     cluster.do(1, "delete_resource", broken.model.key)
     cluster.run()
     assert find_defects_in([state]) == {}

@@ -24,6 +24,7 @@ from flowplane_engine.core.state.formats import (
     CONTROLS_FORMAT,
     DECISIONS_FORMAT,
     FLOW_CONTROL_FORMAT,
+    OUTAGES_FORMAT,
     check_format,
     require_format,
 )
@@ -238,6 +239,12 @@ class Deployments:
         if not self._state.catalogue.has_had(resource.key):
             if isinstance(resource, AddDecisions) and resource.is_camunda7:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+            resources = self._state.resources
+            if isinstance(resource, AddForm):
+                self._check_order(resource.key, resources.latest_forms.get(resource.form_id))
+            else:
+                # Only compiling the file would tell its id.
+                self._check_order(resource.key, *resources.latest_files.values())
             self._tokens.emit(ResourceDeployed(resource))
 
     def find_decision(self, decision_id: str, decision_key: int) -> Decision:
@@ -317,7 +324,13 @@ class Deployments:
         if not self._state.catalogue.has_had(process.key):
             if process.is_camunda7 or process.has_job_priorities:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+            self._check_order(process.key, self._state.latest.get(process.process_id))
             self._tokens.emit(ProcessDeployed(*astuple(process)))
+
+    def _check_order(self, key: int, *latest: Process | DecisionFile | AddForm | None) -> None:
+        """A version that was missed may follow a later one. An earlier release would make it the latest."""
+        if any(version is not None and version.key > key for version in latest):
+            require_format(self._tokens, OUTAGES_FORMAT, self._tokens.host.find_common_format(), "Missed versions")
 
     def find_process(self, process_id: str, version: int, process_key: int) -> Process:
         """Return the version with this key, or that version of a process, the latest when it is below 1.

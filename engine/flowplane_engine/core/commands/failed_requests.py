@@ -1,7 +1,7 @@
 """Deals with a request from another partition that fails unexpectedly, so that the requests behind it go on.
 
 If an instance depends on it, that instance gets an incident. A definition, a setting or a returned message is kept and
-tried again, and shows as a problem meanwhile.
+tried again, and shows as a problem meanwhile. `core.commands.missed_changes` covers the time before data format 7.
 """
 
 from __future__ import annotations
@@ -34,15 +34,15 @@ class DeferredRequests:
 
     def receive(self, sender: int, request: requests.PartitionRequest) -> None:
         """Fulfil a request now if possible. An error that cannot be rolled back is raised."""
-        if skipped := self._state.skipped_requests:
-            skipped[:] = [it for it in skipped if not _makes_up_for(request, it.request)]
-        if self._state.deferred_requests and (subjects := _list_subjects(request)):
+        if self._state.deferred_requests and (subjects := list_subjects(request)):
             request = self._replace_earlier(request)
-            if any(subjects & _list_subjects(it.request) for it in self._state.deferred_requests):
+            if any(subjects & list_subjects(it.request) for it in self._state.deferred_requests):
                 self._defer(sender, request)
                 return
         if not self.attempt(self._fulfil, sender, request):
             self.attempt(self.set_aside, sender, request)
+        elif self._state.skipped_requests:
+            self._forget_skipped(request)
 
     def set_aside(self, sender: int, request: requests.PartitionRequest) -> None:
         """Raise an incident for each instance that would otherwise wait in vain, or else defer the request."""
@@ -56,7 +56,7 @@ class DeferredRequests:
                     block_receiver(tokens, subscription)
             case requests.Subscribe():
                 fail_subscription(tokens, request.key)
-            case _ if _list_subjects(request):
+            case _ if list_subjects(request):
                 self._defer(sender, request)
 
     def retry(self) -> None:
@@ -64,7 +64,7 @@ class DeferredRequests:
         failed: set[object] = set()
         index = 0
         for deferred in list(self._state.deferred_requests):
-            subjects = _list_subjects(deferred.request)
+            subjects = list_subjects(deferred.request)
             if failed.isdisjoint(subjects) and self.attempt(self._fulfil, deferred.sender, deferred.request):
                 self._tokens.emit(DeferralEnded(index))
             else:
@@ -75,7 +75,7 @@ class DeferredRequests:
         """Give up the requests about some subjects, such as the keys of deleted messages, and return them."""
         dropped = []
         for index, deferred in reversed(list(enumerate(self._state.deferred_requests))):
-            if not subjects.isdisjoint(_list_subjects(deferred.request)):
+            if not subjects.isdisjoint(list_subjects(deferred.request)):
                 self._tokens.emit(DeferralEnded(index))
                 dropped.append(deferred.request)
         return dropped
@@ -92,19 +92,27 @@ class DeferredRequests:
         return True
 
     def _defer(self, sender: int, request: requests.PartitionRequest) -> None:
+        deferred = RequestDeferred(sender, request, self._forget_skipped(request))
         if self._tokens.can_use_format(OUTAGES_FORMAT):
             require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
-            self._tokens.emit(RequestDeferred(sender, request, self._state.now))
+            self._tokens.emit(deferred)
         elif not isinstance(request, requests.ReturnMessage):
-            self._state.skipped_requests.append(RequestDeferred(sender, request, self._state.now))
+            self._state.skipped_requests.append(deferred)
+
+    def _forget_skipped(self, request: requests.PartitionRequest) -> int:
+        """Forget the skipped requests that this one replaces, and return since when they have failed, or now."""
+        skipped = self._state.skipped_requests
+        since = min((it.time for it in skipped if _makes_up_for(request, it.request)), default=self._state.now)
+        skipped[:] = [it for it in skipped if not _makes_up_for(request, it.request)]
+        return since
 
     def _replace_earlier(self, request: requests.PartitionRequest) -> requests.PartitionRequest:
         """Drop what a request outdates, so that a person can end a failure by deleting or changing its cause."""
         match request:
             case requests.DeleteResource() | requests.Controls() | requests.GrantShare() | requests.ReportShare():
-                self.drop(_list_subjects(request))
+                self.drop(list_subjects(request))
             case requests.SetClusterVariables():
-                for earlier in self.drop(_list_subjects(request)):
+                for earlier in self.drop(list_subjects(request)):
                     if isinstance(earlier, requests.SetClusterVariables) and not request.is_complete:
                         latest = {(it.name, it.is_of_tenant): it for it in (*earlier.variables, *request.variables)}
                         request = requests.SetClusterVariables(list(latest.values()), earlier.is_complete)
@@ -115,10 +123,12 @@ def _makes_up_for(request: requests.PartitionRequest, skipped: requests.Partitio
     if isinstance(request, requests.SetClusterVariables) and isinstance(skipped, requests.SetClusterVariables):
         names = {(it.name, it.is_of_tenant) for it in request.variables}
         return request.is_complete or all((it.name, it.is_of_tenant) in names for it in skipped.variables)
-    return not _list_subjects(request).isdisjoint(_list_subjects(skipped))
+    if isinstance(skipped, requests.AddProcess | requests.AddResource):
+        return skipped.key in list_subjects(request)
+    return not list_subjects(request).isdisjoint(list_subjects(skipped))
 
 
-def _list_subjects(request: requests.PartitionRequest) -> set[object]:
+def list_subjects(request: requests.PartitionRequest) -> set[object]:
     """Return what a request changes, or nothing if it is never deferred. A question is repeated by its sender."""
     match request:
         case requests.AddProcess():

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.flow.bindings import choose_process
 from flowplane_engine.core.flow.command_limits import (
     MAX_CALL_DEPTH,
+    MAX_VISIBLE_BYTES,
 )
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
@@ -73,13 +74,17 @@ class Calls:
         process = self.choose(instance, context)
         is_copied = partial(self._inherits_collection, instance, process)
         if call.passes_all_variables:
+            mapped = {mapping.target[0] for mapping in element.inputs}
             bodies = [
                 scope
                 for scope in scopes_of(instance)
-                if scope.element.loop and name_collection(scope) and is_copied(scope)
+                if scope.element.loop and (name := name_collection(scope)) and name not in mapped and is_copied(scope)
             ]
             collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
-            self._tokens.budgets.require_growth(instance, values.visible_size(instance) + collected_bytes)
+            size = values.visible_size(instance) + collected_bytes
+            if bodies and size > MAX_VISIBLE_BYTES and not self._keeps_earlier_rules(instance):
+                _check_size(instance, name_collection(bodies[0]))
+            self._tokens.budgets.require_growth(instance, size)
 
         def start() -> None:
             if call.passes_all_variables:
@@ -94,8 +99,10 @@ class Calls:
     def _inherits_collection(self, instance: ElementInstance, called: Process, body: ElementInstance) -> bool:
         """Return whether a called process gets the output collection of a multi-instance activity around its call.
 
-        It does, unless it never names the collection and the copy would stop an instance that works without it.
+        Earlier releases left out a large one that the process never names. A copy must not stop their instances.
         """
+        if not self._keeps_earlier_rules(instance):
+            return True
         assert body.loop is not None
         assert body.element.loop is not None
         items = len(body.loop.items)
@@ -106,6 +113,9 @@ class Calls:
         fits = size <= _MAX_INHERITED_BYTES and size * at_once <= self._tokens.budgets.instance_bytes // 2
         # In an earlier format, the log would have the whole collection for each item.
         return fits and self._tokens.can_use_format(OUTAGES_FORMAT)
+
+    def _keeps_earlier_rules(self, instance: ElementInstance) -> bool:
+        return self._state.format < OUTAGES_FORMAT or instance.root.key <= self._state.last_key_before_format_7
 
     def _count_calls(self, instance: ElementInstance) -> int:
         """Return how many calls lead to a call activity. The last count is cached, so deep recursion stays cheap."""
@@ -119,3 +129,14 @@ class Calls:
             depth += 1 + last_depth
         self._last_call = instance.key, depth
         return depth
+
+
+def _check_size(instance: ElementInstance, name: str) -> None:
+    """Raise `CannotContinue` if the called process would be too full to take any result."""
+    if len(values.visible_json(instance)) > MAX_VISIBLE_BYTES:
+        raise CannotContinue(
+            IncidentReason.LIMIT,
+            f"{instance.element.label} would pass on more than {MAX_VISIBLE_BYTES // MEGABYTE} MB of variables, "
+            f"including the output collection {name!r}. Make some of them smaller, or migrate the instance to a "
+            "version in which propagateAllParentVariables is off.",
+        )

@@ -75,6 +75,7 @@ def list_memory(state: State) -> rows.Tables:
         loans=state.loans,
         shared_topics=sorted(state.shared_topics),
         deferred_requests=state.deferred_requests,
+        last_key_before_format_7=state.last_key_before_format_7,
     )
 
 
@@ -122,6 +123,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.loans = tables.loans
     state.shared_topics = set(tables.shared_topics)
     state.deferred_requests = tables.deferred_requests
+    state.last_key_before_format_7 = tables.last_key_before_format_7
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:
@@ -133,7 +135,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     for process in rows.unpack(tables.processes, rows.PROCESSES):
         state.processes.add(process)
         if process.key not in tables.deleted:
-            latest[process.process_id] = process.key
+            latest[process.process_id] = max(process.key, latest.get(process.process_id, 0))
     for key, names in tables.deleted.items():
         state.catalogue.add(key, names)
         state.catalogue.delete(key)

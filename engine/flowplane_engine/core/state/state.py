@@ -33,7 +33,7 @@ from flowplane_engine.core.records.requests import (
 )
 from flowplane_engine.core.state.attachment_table import AttachmentTable
 from flowplane_engine.core.state.due_times import DueTimes
-from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FORMAT
 from flowplane_engine.core.state.order_appliers import OrderAppliers, shift_order
 from flowplane_engine.core.state.start_key_table import StartKeyTable
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
@@ -153,6 +153,8 @@ class State:
         # When a tree was last stopped or continued, or a pause has begun or ended whose times `Controls.pauses` lacks.
         # No snapshot has this.
         self.untimed_change_at = 0
+        # The instances up to this key keep an earlier release's rules (`core.execution.calls`).
+        self.last_key_before_format_7 = 0
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -313,9 +315,14 @@ class State:
 
     def _deploy_process(self, event: e.ProcessDeployed) -> None:
         self.add_process(event)
-        self.make_latest(self.processes[event.key])
+        latest = self.latest.get(event.process_id)
+        # A version that this partition has missed may follow a later one.
+        if latest is None or latest.key < event.key or self.format < OUTAGES_FORMAT:
+            self.make_latest(self.processes[event.key])
 
     def _raise_format(self, event: e.FormatRaised) -> None:
+        if self.format < OUTAGES_FORMAT <= event.format:
+            self.last_key_before_format_7 = self.last_key
         self.format = event.format
 
     def _change_freeze(self, event: e.FreezeChanged) -> None:

@@ -41,18 +41,22 @@ class Resources:
         self.latest_forms: dict[str, AddForm] = {}
 
     def add(self, resource: AddResource) -> None:
-        """Add a version, which is the latest one."""
+        """Add a version, which is the latest one unless this partition had missed it."""
         self.by_key[resource.key] = resource
         if isinstance(resource, AddForm):
             self.tags[resource.key] = {resource.form_id: read_form_tag(resource.content)}
-            self.forms[str(resource.key)] = self.latest_forms[resource.form_id] = resource
+            self.forms[str(resource.key)] = resource
+            if resource.key >= self.latest_forms.get(resource.form_id, resource).key:
+                self.latest_forms[resource.form_id] = resource
             self._catalogue.add(resource.key, [(ResourceKind.FORM, resource.form_id, resource.version)])
             return
         file = self._compile(resource.key)
-        self.latest_files[file.id] = file
+        if file.key >= self.latest_files.get(file.id, file).key:
+            self.latest_files[file.id] = file
         for decision in file.decisions:
             self.decisions[decision.key] = resource
-            self.latest_decisions[decision.id] = decision
+            if decision.key >= self.latest_decisions.get(decision.id, decision).key:
+                self.latest_decisions[decision.id] = decision
         names = [(ResourceKind.DECISION, decision.id, decision.version) for decision in file.decisions]
         self._catalogue.add(resource.key, [(ResourceKind.DMN_FILE, file.id, file.version), *names])
         self.tags[resource.key] = {decision.id: decision.version_tag for decision in file.decisions}

@@ -235,6 +235,7 @@ class Tables(_Row):
     loans: dict[int, Loans] = {}
     shared_topics: list[int] = []
     deferred_requests: list[RequestDeferred] = []
+    last_key_before_format_7: int = 0
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -19,6 +19,7 @@ from flowplane_engine.languages.variable_json import split_list
 if TYPE_CHECKING:
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Process
 
 _split_ad_hoc_list = msgspec.json.Decoder(
     Annotated[list[msgspec.Raw], msgspec.Meta(max_length=MAX_TOKENS_IN_A_SCOPE)] | None
@@ -31,6 +32,17 @@ def name_collection(scope: ElementInstance) -> str:
     if settings is None or scope.loop is None:
         return ""
     return settings.results_name
+
+
+def passes_collection(process: Process) -> bool:
+    """Return whether a process has a call that passes on a multi-instance activity's collection."""
+    for element in process.elements:
+        scope = element if element and element.call and element.call.passes_all_variables else None
+        while scope is not None:
+            if scope.loop is not None and scope.loop.results_name:
+                return True
+            scope = scope.scope
+    return False
 
 
 def list_results(scope: ElementInstance, *new: bytes) -> msgspec.Raw:

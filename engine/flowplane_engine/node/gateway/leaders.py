@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.waits.delayed import may_hide_subscription
-from flowplane_engine.node.errors import KeyPassedOn, NotLeader, Unavailable
+from flowplane_engine.node.errors import KeyPassedOn, NotLeader
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.calls.jobs import JobCalls
 from flowplane_engine.node.gateway.handlers import partition_handlers
 from flowplane_engine.node.gateway.homes import Homes
+from flowplane_engine.node.gateway.missed_changes import MissedChanges
 from flowplane_engine.node.gateway.own_protocol import OWN_CALLS
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
-from flowplane_engine.node.partitions.defects import SETTINGS_KEY, list_deferred, list_own_deferred
+from flowplane_engine.node.partitions.defects import SETTINGS_KEY, list_deferred
 from flowplane_engine.node.server.dispatch import explain_error
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
@@ -37,10 +37,8 @@ LEADER_WAIT_SECONDS: Final = 10.0
 _RESPONSE_SECONDS: Final = 45.0
 _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
-# Only nodes make this call. A release before 1.9.0 refuses it.
-_LIST_FAILED: Final = "ListFailedChanges"
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
-_SETTINGS: Final = frozenset({"SetJobLimit", "ChangeClusterVariable"})
+_CHANGES: Final = frozenset({"SetJobLimit", "ChangeClusterVariable", "DeleteResource"})
 _CONTROLS: Final = frozenset({"PauseProcess", "SetLimits"})
 _STARTS: Final = frozenset({"CreateProcessInstance", "CreateProcessInstanceWithResult"})
 _MESSAGES: Final = frozenset({"PublishMessage", "CorrelateMessage"})
@@ -69,7 +67,6 @@ class _Outcome(msgspec.Struct, array_like=True):
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_call = msgspec.msgpack.Decoder(_ForwardedCall).decode
-_decode_keys = msgspec.msgpack.Decoder(set[int]).decode
 _decode_outcome = msgspec.msgpack.Decoder(_Outcome).decode
 
 
@@ -79,6 +76,7 @@ class Leaders:
     def __init__(self, node: Node) -> None:
         self.homes = Homes(node)
         self._node = node
+        self._missed = MissedChanges(node)
         self._handlers = {}
         for replica in node.replicas.values():
             handlers = {**partition_handlers(replica.partition), "ActivateJobs": JobCalls(replica.partition).poll}
@@ -129,8 +127,6 @@ class Leaders:
         call = _decode_call(content)
         if not self._node.replicas[call.partition].partition.accepts_commands:
             return _encode(_Outcome(None))
-        if call.method == _LIST_FAILED:
-            return _encode(_Outcome(RpcStatus.OK, _encode(list_own_deferred(self._node))))
         if call.method not in _TYPES:
             message = "The partition's leader runs an earlier release, which lacks this call. Try again soon."
             return _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message))
@@ -163,38 +159,21 @@ class Leaders:
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
         if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)
-        if name in _SETTINGS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
+        if name in _CHANGES and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The change is stored, but has not reached all partitions yet.", RpcStatus.UNAVAILABLE)
         # A cell that is cut off goes on running, and so must not be taken for paused.
         if name in _CONTROLS and relay and relay.senders:
             is_delivered = await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS, waits_for_link=False)
             if not is_delivered:
                 raise Refused("The change is stored, but has not reached all cells yet.", RpcStatus.UNAVAILABLE)
-        is_change = name in _DEPLOYMENTS or name in _SETTINGS or name in _CONTROLS
+        is_change = name in _DEPLOYMENTS or name in _CHANGES or name in _CONTROLS
         if is_change and (failed := await self._list_failed()) and failed & _list_changed_keys(name, response):
             reason = "The change is stored, but a partition has failed to apply it. See the cluster's problems."
             raise Refused(reason, RpcStatus.INTERNAL)
         return response
 
     async def _list_failed(self) -> set[int]:
-        """Return the keys of the failed changes. Before data format 7 no log has them, so the leaders are asked."""
-        node = self._node
-        own = node.replicas.keys()
-        partitions = set(own) if node.find_common_format() < OUTAGES_FORMAT else own & node.list_peer_defects()
-        answers = await asyncio.gather(*map(self._ask_for_failed, partitions))
-        return list_deferred(node).union(*answers)
-
-    async def _ask_for_failed(self, partition: int) -> set[int]:
-        call = _encode(_ForwardedCall(partition, _LIST_FAILED, b""))
-        try:
-            outcome = _decode_outcome(await self._node.forward(partition, call, _DEPLOYMENT_SECONDS))
-        except NotLeader:
-            # This node leads the partition itself, or the leader that knew has gone.
-            return set()
-        except Unavailable:
-            reason = f"The change is stored, but partition {partition} has not confirmed it. Try again."
-            raise Refused(reason, RpcStatus.UNAVAILABLE) from None
-        return _decode_keys(outcome.response) if outcome.status == RpcStatus.OK else set()
+        return await self._missed.list_keys() | list_deferred(self._node)
 
     async def _start_with_key(self, partition: int, name: str, request: Any) -> Any:
         """This node calls the key's next home itself, so the client's node may run any release."""
@@ -219,7 +198,9 @@ class Leaders:
 
 
 def _list_changed_keys(name: str, response: Any) -> set[int]:
-    """Return the keys of a deployment's versions, or the key that stands for settings."""
+    """Return the keys of the versions that were deployed or deleted, or the key that stands for settings."""
+    if name == "DeleteResource":
+        return {int(response.resourceKey)}
     if name == "DeployPreviewed":
         return {version.key for version in response.items}
     if name == "DeployProcess":

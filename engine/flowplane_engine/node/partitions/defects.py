@@ -16,20 +16,21 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
 
 DEFERRED_FACT: Final = "deferred changes"
-# This stands for any setting or deletion, among the keys of versions.
+# This stands for any setting, among the keys of versions.
 SETTINGS_KEY: Final = 0
+
+
+def find_changed_key(request: requests.PartitionRequest) -> int:
+    """Return the key of the version that a request adds or deletes, or else `SETTINGS_KEY`."""
+    if isinstance(request, requests.AddProcess | requests.AddResource | requests.DeleteResource):
+        return request.key
+    return SETTINGS_KEY
 
 
 def list_own_deferred(node: Node) -> set[int]:
     """Return the keys of the changes that a partition of this cell has failed to apply."""
-    keys = set()
-    for state in node.list_states():
-        for deferred in (*state.deferred_requests, *state.skipped_requests):
-            if isinstance(deferred.request, requests.AddProcess | requests.AddResource):
-                keys.add(deferred.request.key)
-            elif not isinstance(deferred.request, requests.ReturnMessage):
-                keys.add(SETTINGS_KEY)
-    return keys
+    failed = (it.request for state in node.list_states() for it in (*state.deferred_requests, *state.skipped_requests))
+    return {find_changed_key(request) for request in failed if not isinstance(request, requests.ReturnMessage)}
 
 
 def list_deferred(node: Node) -> set[int]:
@@ -47,12 +48,8 @@ def find_defects_in(states: Iterable[State]) -> dict[int, Defect]:
     """Like `describe_defects`, for some states. Only a leader's state has skipped requests and failed pages."""
     defects = {}
     for state in states:
-        if state.deferred_requests:
-            first = state.deferred_requests[0]
-            defects[state.partition] = Defect(_name_request(first.request), first.time)
-        elif state.skipped_requests:
-            first = state.skipped_requests[0]
-            defects[state.partition] = Defect(_name_request(first.request), first.time, is_retried=False)
+        if failed := state.deferred_requests or state.skipped_requests:
+            defects[state.partition] = Defect(_name_request(failed[0].request), failed[0].time)
         elif state.pages.failed_pages:
             work = f"the timers of the instance or message {min(state.pages.failed_pages)}"
             defects[state.partition] = Defect(work, state.now)

@@ -20,8 +20,7 @@ def find_defects(progress: Progress) -> list[Stall]:
     stalls = []
     for partition, defect in sorted(progress.defects.items()):
         summary = f"Partition {partition} cannot apply a change"
-        outcome = "keeps trying" if defect.is_retried else "has skipped it"
-        explanation = f"The engine fails unexpectedly at {defect.work}, and {outcome}. All other work goes on."
+        explanation = f"The engine fails unexpectedly at {defect.work}, and keeps trying. All other work goes on."
         subject = f"partition {partition}"
         stalls.append(Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, defect.since, subject))
     return stalls

@@ -79,30 +79,64 @@ def test_a_worker_gets_a_large_one_whether_or_not_it_names_it():
     assert json.loads(scenario.engine.job_variables(job, {"votes"})) == {"votes": ["x" * 300_000, None]}
 
 
-@pytest.mark.parametrize(
-    ("size", "inputs", "is_copied"),
-    [(200_000, {}, True), (3_500_000, {}, False), (3_500_000, {"n": "=votes[2]"}, True)],
-)
-def test_a_called_process_gets_a_large_one_unless_that_would_needlessly_fill_its_jobs(size, inputs, is_copied):
-    each = b.loop("=for i in 1..30 return i", "item", "votes", "=answer", sequential=True)
-    child = b.process(b.start(), service_task("child", inputs=inputs), process_id="called")
-    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
-    scenario.start()
+def call_each(count, *, is_earlier=False, sequential=True, inputs=None, passed=None, variables=None):
+    """With `is_earlier`, the instance starts before the cluster's upgrade is done."""
+    each = b.loop(f"=for i in 1..{count} return i", "item", "votes", "=answer", sequential=sequential)
+    child = b.process(b.start(), service_task("child", inputs=inputs or {}), process_id="called")
+    parent = b.process(b.start(), service_task("first"), b.call("call", "called", loop=each, inputs=passed or {}))
+    scenario = Scenario(child, checks_each_command=False)
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=6 if is_earlier else 7))
+    scenario.do(scenario.engine.deploy, [("parent.bpmn", parent)])
+    scenario.start(variables or {})
+    scenario.engine.take_over(MemoryLimits())
+    scenario.wait(1)
+    scenario.check()
+    return scenario
+
+
+def answer_first_call(scenario, size):
+    scenario.complete("first")
     scenario.complete("child", {"answer": "x" * size})
     scenario.wait(1)
+
+
+@pytest.mark.parametrize(
+    ("size", "inputs", "is_earlier", "is_copied"),
+    [
+        (3_500_000, {}, False, True),
+        (200_000, {}, True, True),
+        (3_500_000, {}, True, False),
+        (3_500_000, {"n": "=votes[2]"}, True, True),
+    ],
+)
+def test_only_the_calls_of_an_earlier_instance_can_lack_a_large_one(size, inputs, is_earlier, is_copied):
+    scenario = call_each(30, is_earlier=is_earlier, inputs=inputs)
+
+    answer_first_call(scenario, size)
+
     assert (scenario.complete("child").get("votes") == ["x" * size, *[None] * 29]) is is_copied
 
 
-@pytest.mark.parametrize(("megabytes", "is_copied"), [(48, True), (4, False)])
-def test_parallel_calls_get_a_large_one_unless_the_copies_would_stop_their_instance(megabytes, is_copied):
-    each = b.loop("=for i in 1..1000 return i", "item", "votes", "=answer")
-    child = b.process(b.start(), service_task("child"), process_id="called")
-    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
-    scenario.do(scenario.engine.set_limits, {"instance_megabytes": megabytes})
-    scenario.start()
-    while scenario.engine.next_due():
+@pytest.mark.parametrize(("passed", "has_incident"), [({}, True), ({"votes": "=null"}, False)])
+def test_one_that_would_overfill_a_called_process_is_an_incident_unless_it_is_hidden(monkeypatch, passed, has_incident):
+    monkeypatch.setattr("flowplane_engine.core.execution.calls.MAX_VISIBLE_BYTES", 5000)
+    scenario = call_each(30, passed=passed, variables={"text": "x" * 3000})
+
+    answer_first_call(scenario, 3000)
+
+    assert ("including the output collection 'votes'" in str(scenario.problems())) is has_incident
+
+
+@pytest.mark.parametrize("is_earlier", [False, True])
+def test_too_many_parallel_copies_stop_only_a_new_instance(is_earlier):
+    scenario = call_each(1000, is_earlier=is_earlier, sequential=False)
+    scenario.do(scenario.engine.set_limits, {"instance_megabytes": 4})
+
+    scenario.complete("first")
+    for _ in range(10):
         scenario.wait(1)
-    assert (scenario.problems(), "votes" in scenario.complete("child")) == ([], is_copied)
+
+    assert ("needs more than 4 MB" in str(scenario.problems())) is not is_earlier
 
 
 def test_the_log_takes_little_for_each_item_of_a_large_activity():
@@ -126,8 +160,9 @@ def test_an_event_subprocess_that_watches_it_adds_no_result():
 def test_many_sequential_calls_do_not_each_log_a_large_one(common_format):
     each = b.loop("=for i in 1..200 return i", "item", "votes", "=answer", sequential=True)
     child = b.process(b.start(), service_task("child"), process_id="called")
-    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=each)), checks_each_command=False)
+    scenario = Scenario(child, checks_each_command=False)
     scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
+    scenario.do(scenario.engine.deploy, [("parent.bpmn", b.process(b.start(), b.call("call", "called", loop=each)))])
     scenario.start()
     for _ in range(200):
         scenario.complete("child", {"answer": "x" * 2000})

@@ -1,7 +1,10 @@
 """A deployment that fails in another cell shows as a problem, and takes effect once the defect is gone."""
 
+from contextlib import suppress
+
 import grpc
 import pytest
+from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.storage.layout import FORMAT
 from tests.languages.bpmn.build import catch, process, signal, start
 from tests.node.cells.cells import Cells
@@ -23,6 +26,12 @@ main()
 DURING_UPGRADE = """
 from flowplane_engine.node.partitions.node import Node
 Node.find_common_format = lambda _: 6
+"""
+FAILING_DELETION = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.core import engine
+engine.adopt_deletion = None
+main()
 """
 PROBLEM = "fails unexpectedly at version 1 of the process"
 
@@ -56,4 +65,29 @@ def test_the_client_and_the_view_learn_of_the_defects_that_only_other_nodes_know
             cluster.deploy()
 
         with ViewClient(cluster.nodes[0].port, retries=True) as client:
-            cluster.wait_until(lambda: client.request("GET", "stalls").text.count("has skipped it") == 2)
+            cluster.wait_until(lambda: client.request("GET", "stalls").text.count("keeps trying") == 2)
+
+
+def test_a_deployment_that_fails_during_an_upgrade_takes_effect_after_a_restart(tmp_path):
+    def can_start():
+        with suppress(grpc.RpcError):
+            return cluster.create_on(2)
+
+    with Cells(tmp_path, program=("-c", DURING_UPGRADE + DEFECT)) as cluster:
+        with pytest.raises(grpc.RpcError, match="failed to apply"):
+            cluster.deploy()
+
+        cluster.kill_cell(2)
+        cluster.start(1)
+
+        cluster.wait_until_healthy()
+        cluster.wait_until(can_start)
+        assert cluster.nodes[1].status()["format"] == 6
+
+
+def test_a_deletion_that_fails_in_another_cell_is_an_error(tmp_path):
+    with Cells(tmp_path, program=("-c", FAILING_DELETION)) as cluster:
+        cluster.deploy()
+
+        with pytest.raises(grpc.RpcError, match="failed to apply"):
+            cluster.call("DeleteResource", gateway.DeleteResourceRequest(resourceKey=2**51 + 1))

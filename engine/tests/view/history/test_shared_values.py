@@ -38,8 +38,10 @@ def read(database, table):
 
 def begin(common_format=7, items=3, sequential=False):
     each = b.loop(f"=for i in 1..{items} return i", "item", "answers", "=answer", sequential=sequential)
-    scenario = ViewScenario(CALLED, b.process(b.start(), b.call("call", "called", loop=each), b.service_task("last")))
+    caller = b.process(b.start(), b.call("call", "called", loop=each), b.service_task("last"))
+    scenario = ViewScenario(CALLED)
     scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
+    scenario.do(scenario.engine.deploy, [("model.bpmn", caller)])
     return scenario
 
 
@@ -63,6 +65,9 @@ def play(seed, common_format):
         scenario.do(scenario.engine.complete_job, job.key, json.dumps(echo | changes).encode())
     if not scenario.is_following:
         scenario.projection.store_batches([StoredBatch(scenario.now, scenario.log[stored:])], scenario.position)
+    for journal in journals:
+        # SQLite takes this time from the machine's clock.
+        scenario.database.execute(f"UPDATE {journal.entries} SET noted_at = 0")
     return scenario, [read(scenario.database, journal.entries) for journal in journals]
 
 
@@ -88,6 +93,7 @@ def test_searches_earlier_values_and_exports_are_those_of_plain_copies(seed):
     shared, exports = play(seed, common_format=7)
 
     assert VariablesCopied in map(type, shared.log)
+    assert VariablesCopied not in map(type, plain.log)
     assert exports == plain_exports
     for answer, expected in zip(ask_everything(shared), ask_everything(plain), strict=True):
         assert answer == expected
