@@ -133,7 +133,7 @@ def test_a_cell_without_its_disk_is_reported_and_loses_nothing(fleet, cluster, e
     process.signal(signal.SIGSTOP)
     unmounted = data.rename(data.with_name("unmounted"))
     process.signal(signal.SIGKILL)
-    eventually(lambda: "Cell 2: The folder" in str(fleet.team.api("GET", cluster.path)), "The report")
+    eventually(lambda: "Cell 2 has stopped" in str(fleet.team.api("GET", cluster.path)), "The report")
     assert fleet.team.api("GET", cluster.path)["phase"] != "healthy"
     ledger.create(engine, 3)
 
