@@ -40,6 +40,8 @@ MESSAGE_QUOTA: Final = "message_quota"
 KEY_ROOM: Final = "disk_for_keys"
 ATTACHMENT_QUOTA: Final = "document_quota"
 PRESENCE_SECONDS: Final = 5.0
+# A read waits up to this long for a view that works, but lags or has other searches to finish.
+MAX_READ_SECONDS: Final = 300.0
 
 
 class Section(StrEnum):
@@ -282,6 +284,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything.
 
     After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
+    Only a read outlasts it, while the view works.
     `event_headers` and `if_match` are None if the request came through a release that drops them.
     A request below /v2 has a `rest_route`. Its target is `REST_TARGET`, the path's variable part, and the query.
     """

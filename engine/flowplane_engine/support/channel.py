@@ -22,6 +22,8 @@ logger = logging.getLogger(__name__)
 _HEADER: Final = struct.Struct("<?QI")
 # The number of a message that needs no reply.
 _UNNUMBERED: Final = 0
+# With this bit, a number says that nobody waits for that request any more.
+_WITHDRAWN: Final = 1 << 63
 
 
 class ChannelClosed(Exception):
@@ -51,6 +53,7 @@ class Channel:
         self._numbers = count(1)
         self._waiting: dict[int, asyncio.Future[bytes]] = {}
         self._replying = BackgroundTasks()
+        self._answers: dict[int, asyncio.Task[None]] = {}
         self.failure: Exception | None = None
         self.receiving = asyncio.create_task(self._receive())
 
@@ -70,8 +73,11 @@ class Channel:
         """What the other end has not taken yet."""
         return 0 if self._writer.is_closing() else self._writer.transport.get_write_buffer_size()
 
-    async def request(self, content: bytes) -> bytes:
-        """Return the other end's reply. Raises `ChannelClosed`."""
+    async def request(self, content: bytes, *, may_withdraw: bool = False) -> bytes:
+        """Return the other end's reply. Raises `ChannelClosed`.
+
+        With `may_withdraw`, a cancellation also ends the work at the other end, which must run 1.9.0 or later.
+        """
         if self.receiving.done():
             raise ChannelClosed
         number = next(self._numbers)
@@ -79,6 +85,10 @@ class Channel:
         try:
             self._send(number, content, is_reply=False)
             return await self._waiting[number]
+        except asyncio.CancelledError:
+            if may_withdraw:
+                self._send(number | _WITHDRAWN, b"", is_reply=False)
+            raise
         finally:
             del self._waiting[number]
 
@@ -102,7 +112,7 @@ class Channel:
                     is_reply, number, length = _HEADER.unpack(await self._reader.readexactly(_HEADER.size))
                     content = await self._reader.readexactly(length)
                     if not is_reply:
-                        self._replying.start(self._answer(number, content))
+                        self._take_request(number, content)
                     elif (future := self._waiting.get(number)) is not None and not future.done():
                         future.set_result(content)
         finally:
@@ -110,6 +120,12 @@ class Channel:
             for future in self._waiting.values():
                 if not future.done():
                     future.set_exception(ChannelClosed())
+
+    def _take_request(self, number: int, content: bytes) -> None:
+        if not number & _WITHDRAWN:
+            self._answers[number] = self._replying.start(self._answer(number, content))
+        elif answer := self._answers.pop(number ^ _WITHDRAWN, None):
+            answer.cancel()
 
     async def _answer(self, number: int, content: bytes) -> None:
         try:
@@ -120,3 +136,5 @@ class Channel:
             logger.error("view_request_failed reason=%s", describe_failure(error))
             self.failure = error
             self.receiving.cancel()
+        finally:
+            self._answers.pop(number, None)

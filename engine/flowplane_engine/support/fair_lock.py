@@ -19,10 +19,6 @@ class FairLock:
         self._lines: dict[Hashable, asyncio.Lock] = {}
         self._counts: Counter[Hashable] = Counter()
 
-    def count_users(self) -> int:
-        """Return how many hold the lock or wait for it."""
-        return self._counts.total()
-
     @asynccontextmanager
     async def holding(self, kind: Hashable) -> AsyncIterator[None]:
         """Hold the lock during the block."""

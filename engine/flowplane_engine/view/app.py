@@ -25,6 +25,7 @@ from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.history.follower import Follower, ViewState
 from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
+from flowplane_engine.view.monitors.tables import add_wait_functions
 from flowplane_engine.view.node_client.cells import CellViews, SendToCell
 from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.performance.tracker import PerformanceTracker
@@ -42,6 +43,7 @@ from flowplane_engine.view.stalls.defects import find_defects
 from flowplane_engine.view.stalls.early_deletions import find_early_deletions
 from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.holds import Holds
+from flowplane_engine.view.stalls.incidents import add_error_functions
 from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
 from flowplane_engine.view.stalls.own_lag import find_own_lag
 from flowplane_engine.view.stalls.ranking import rank
@@ -84,12 +86,12 @@ class View:
         self.node = NodeClient(send_command, catch_up)
         node_for_repairs = NodeClient(self._send_for_repair, catch_up)
         self.database = database
-        self.scans = Scans(database)
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
         self.follower = Follower(database, progress, was_damaged=was_set_aside(Path(settings.data, FOLDER)))
         self.cells = CellViews(lambda: self.follower.progress.cells, send_to_cell)
         self.events = EventStore(self.follower, settings)
+        self.scans = Scans(database, self.events.list_databases, (add_error_functions, add_wait_functions))
         self.event_follower = EventFollower(self.events, self.follower, database)
         self.follower.others.append(self.event_follower.follow)
         shared = SharedRows(database, self.cells)
@@ -99,7 +101,8 @@ class View:
         self.stalls = StallFinder(
             shared, lambda stalls: holds.explain(stalls, self.follower.progress), self.performance.find_stalls
         )
-        self.all_stalls = ClusterStalls(self.stalls, self.follower, self.cells, self.find_stalls)
+        self.all_stalls = ClusterStalls(self.stalls, self.follower, self.cells, self.find_stalls, self.refresh_stalls)
+        self._refreshing_stalls = asyncio.Lock()
         self.retention = Retention(store)
         self.key_variables = store.open(Section.BUSINESS_KEYS, KeyVariable)
         self.erasures = Erasures(
@@ -166,6 +169,12 @@ class View:
         self.task_columns = self.store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.performance.reload()
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
+
+    async def refresh_stalls(self, now: int) -> None:
+        """Run the searches behind `find_stalls` as scans. A costly one would otherwise hold up the view's thread."""
+        async with self._refreshing_stalls:
+            await self.stalls.refresh(self.scans, now)
+            await self.monitors.refresh_stalls(self.scans, now)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck in this cell at this time, the most urgent first. Without one, only what lags."""

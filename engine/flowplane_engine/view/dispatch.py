@@ -19,7 +19,7 @@ import msgspec
 from flowplane_engine.protocol.cells import refuse_without
 from flowplane_engine.protocol.earlier_releases import read_method
 from flowplane_engine.protocol.event_log import Appended, Counted
-from flowplane_engine.protocol.messages import EVENTS_ROUTE, Response
+from flowplane_engine.protocol.messages import EVENTS_ROUTE, MAX_READ_SECONDS, Response
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Route
 from flowplane_engine.protocol.routes.dialects import Dialect
@@ -56,7 +56,11 @@ _TOO_LARGE: Final = "The answer would be too large. Ask for fewer items with lim
 def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client, at a route that never waits."""
     try:
-        return _describe_result(view, call, _begin(view, call))
+        route, name = _find_route(call)
+        request = _read_request(view, call, name, checks_etag=route.checks_etag)
+        if route.prepare:
+            list(route.prepare(request))
+        return _describe_result(view, call, _begin(route, request))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
@@ -118,12 +122,14 @@ def _find_route(call: ClientRequest) -> tuple[Route[FeatureRequest[View]], str]:
 
 async def _run(view: View, call: ClientRequest) -> Any:
     route, name = _find_route(call)
-    if not route.may_scan:
-        return await _finish(view, _begin(view, call))
     request = _read_request(view, call, name, checks_etag=route.checks_etag)
     if route.prepare:
-        route.prepare(request)
-    return await request.scan(partial(_call_handler, route))
+        await view.scans.run_steps(route.prepare(request), route.name)
+    if route.reads_stalls(request) if callable(route.reads_stalls) else route.reads_stalls:
+        await view.refresh_stalls(request.now)
+    if route.may_scan:
+        return await _finish(view, await request.scan(partial(_call_handler, route)))
+    return await _finish(view, _begin(route, request))
 
 
 def _call_handler(route: Route[FeatureRequest[View]], request: FeatureRequest[View]) -> Any:
@@ -132,14 +138,10 @@ def _call_handler(route: Route[FeatureRequest[View]], request: FeatureRequest[Vi
     return route.choose_handler(is_part=request.is_part)(request)
 
 
-def _begin(view: View, call: ClientRequest) -> Any:
-    route, name = _find_route(call)
-    request = _read_request(view, call, name, checks_etag=route.checks_etag)
-    if route.prepare:
-        route.prepare(request)
-    databases = [view.database]
-    if not call.rest_route and view.events.exists:
-        databases.append(view.events.database)
+def _begin(route: Route[FeatureRequest[View]], request: FeatureRequest[View]) -> Any:
+    databases = [request.view.database]
+    if route.dialect is Dialect.VIEW:
+        databases += request.view.events.list_databases()
     with limiting_time(*databases):
         return _call_handler(route, request)
 
@@ -157,11 +159,14 @@ async def _respond_for_all_cells(view: View, call: ClientRequest) -> Response:
     others = cells.others
     for_part = msgspec.structs.replace(call, cell=cells.own, merged_at=view.follower.progress.now)
     seconds = call.deadline - time.monotonic() - _MERGE_SECONDS
+    is_strict = route.is_strict or bool(call.rest_route) or call.method != "GET"
+    if is_strict and call.method == "GET":
+        # It cannot do without a slow cell. The node of a view that has stopped says so sooner.
+        seconds = MAX_READ_SECONDS
     # The own part comes last, so that the other cells work meanwhile.
     responses = await asyncio.gather(
         *(cells.ask(cell, for_part, seconds) for cell in others), respond_later(view, for_part)
     )
-    is_strict = route.is_strict or bool(call.rest_route) or call.method != "GET"
     parts = CellParts(dict(zip((*others, cells.own), responses, strict=True)), is_strict=is_strict)
     request = dataclasses.replace(
         _read_request(view, call, name, checks_etag=route.checks_etag),

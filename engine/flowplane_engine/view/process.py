@@ -21,6 +21,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
+from flowplane_engine.support.timeouts import timeout_unless
 from flowplane_engine.view.app import View
 from flowplane_engine.view.cell_parts import name_missing_cells
 from flowplane_engine.view.destinations.traces.export import find_tracing
@@ -48,6 +49,8 @@ _CATCH_UP_SECONDS: Final = 2.0
 # A long start is no reason for the node to think that the view hangs.
 _REPORT_SECONDS: Final = 5.0
 _ANSWER_SECONDS: Final = 5.0
+# A read waits this long for a history that stands still, or for a silent cell.
+_READ_SECONDS: Final = 9.0
 # A probe leaves this much of a request's time for the response to reach the client.
 _RETURN_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.01
@@ -261,11 +264,15 @@ class ViewProcess:
         await self._is_active.wait()
         view = await self._started
         view.sender_keys.revoke_below(request.revoked_below_version)
+        is_read = request.method == "GET"
+        if is_read:
+            # A busy node may have used up the time. It withdraws a read for which it no longer waits.
+            request.deadline = time.monotonic() + _READ_SECONDS
         # A test must never read an old state, whatever its clock says.
         if request.needs_latest or self._settings.is_test:
             seconds = 0 if view.follower.state is ViewState.NO_SPACE else request.deadline - time.monotonic()
             try:
-                async with asyncio.timeout(seconds):
+                async with timeout_unless(lambda: is_read and view.follower.is_advancing, seconds):
                     await view.follower.catch_up()
             except TimeoutError:
                 detail = f"The history lacks the latest commands (its state is {view.follower.state}). Try again soon."
@@ -277,19 +284,19 @@ class ViewProcess:
         if reads_models:
             await view.connectors.refresh()
             await view.connectors.catalogue.refresh_other_cells()
-        if time.monotonic() > request.deadline:
+        if not is_read and time.monotonic() > request.deadline:
             return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The history was too slow.")
         response = await change_in_all_cells(view, request, self._respond)
         if reads_models:
             response = name_missing_cells(response, view.connectors.catalogue.missing_cells)
-        if request.method == "GET":
+        if is_read:
             return response
         return await add_probe(view, request, response, request.deadline - time.monotonic() - _RETURN_SECONDS)
 
     async def _respond(self, view: View, request: ClientRequest) -> Response:
         """Acknowledge a change only when a majority of the log servers has it."""
         if request.method == "GET":
-            return await self._respond_in_time(view, request)
+            return await respond_later(view, request)
         problem = f"{_NOT_STORED} Nothing was changed. Try again soon."
         with suppress(TimeoutError):
             async with asyncio.timeout(request.deadline - time.monotonic()):
@@ -308,12 +315,6 @@ class ViewProcess:
                         await self._show_result(request)
                 return response
         return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=problem, title="UNAVAILABLE")
-
-    async def _respond_in_time(self, view: View, request: ClientRequest) -> Response:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(request.deadline - time.monotonic()):
-                return await respond_later(view, request)
-        return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The engine was too slow. Try again soon.")
 
     async def _show_result(self, request: ClientRequest) -> None:
         """The client's next page should have what it did, but a lag must not turn a success into a failure."""

@@ -1,7 +1,7 @@
 """Real nodes measure their load, add it up across nodes and cells, and keep it over a restart."""
 
 import pytest
-from tests.languages.bpmn.build import process, script_task, start
+from tests.languages.bpmn.build import process, script_task, service_task, start
 from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
@@ -47,6 +47,24 @@ def test_a_node_keeps_its_commands_refusals_and_costliest_process_over_a_restart
         assert read_load(node)["processes"][0]["process_id"] == "costly"
         assert "flowplane_engine_command_seconds_count 4.0" in metrics
         assert "flowplane_engine_sync_seconds_count 0.0" not in metrics
+
+
+def test_a_job_below_its_limit_waits_for_a_worker_also_over_a_restart(tmp_path):
+    with NodeProcess(tmp_path / "data", program=("-c", QUICK_SAMPLES)) as node, ViewClient(node.port) as client:
+        for job_type in ("full", "free"):
+            client.deploy(process(start(), service_task(job_type)))
+            client.request("POST", "job-limits", json={"type": job_type, "concurrent_jobs": 1}).raise_for_status()
+            client.start()
+            client.start()
+        wait_until(lambda: node.take_jobs("full"))
+        wait_until(lambda: read_load(node)["recent"]["job_wait_ms"] > 3000)
+
+        node.stop()
+        node.start()
+
+        assert wait_until(lambda: read_load(node)["recent"]["job_wait_ms"]) > 3000
+        wait_until(lambda: node.take_jobs("free"))
+        wait_until(lambda: not read_load(node)["recent"]["job_wait_ms"])
 
 
 @pytest.mark.parametrize("kind", [Cluster, Cells])

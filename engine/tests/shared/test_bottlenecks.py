@@ -66,12 +66,12 @@ def test_jobs_wait_only_if_workers_fall_behind_and_user_tasks_never_count(comple
     waits = JobWaits()
     scenario.start()
 
-    for now in range(0, 51, 5):
+    for _ in range(11):
         for _ in range(2):
             scenario.start()
         for _ in range(completed):
             scenario.complete("pay")
-        found = waits.measure(scenario.engine.state, now)
+        found = waits.measure(scenario.engine.state, 5, ())
 
     assert found == (seconds, "pay")
 

@@ -51,6 +51,11 @@ class _Sample(NamedTuple):
     costs: Counter[str]
 
 
+class _Saved(msgspec.Struct):
+    load: NodeLoad
+    job_waits: dict[int, JobWaits]
+
+
 class LoadMeter:
     """Keeps `load` up to date."""
 
@@ -66,8 +71,9 @@ class LoadMeter:
         self._samples: deque[_Sample] = deque(maxlen=_RECENT_SAMPLES)
         # The charts are not worth a failed start.
         with suppress(OSError, ValueError, msgspec.MsgspecError):
-            kept = msgspec.json.decode(self._file.read_bytes(), type=NodeLoad)
-            self.load = NodeLoad(periods=kept.periods, costs=kept.costs)
+            kept = msgspec.json.decode(self._file.read_bytes(), type=_Saved)
+            self.load = NodeLoad(periods=kept.load.periods, costs=kept.load.costs)
+            self._job_waits |= kept.job_waits
 
     async def run(self) -> None:
         """Take samples until this is cancelled."""
@@ -83,9 +89,9 @@ class LoadMeter:
                     totals = self._read_totals()
                     self._add_sample(_Totals(*map(sub, totals, before)))
                     before = totals
-                await asyncio.to_thread(self._save, msgspec.json.encode(self.load))
+                await asyncio.to_thread(self._save, msgspec.json.encode(_Saved(self.load, self._job_waits)))
         finally:
-            self._save(msgspec.json.encode(self.load))
+            self._save(msgspec.json.encode(_Saved(self.load, self._job_waits)))
 
     def _save(self, content: bytes) -> None:
         if not self._samples:
@@ -113,13 +119,22 @@ class LoadMeter:
         load = self.load
         sample = _Sample(growth, self.read_lag(), self._take_costs())
         self._samples.append(sample)
-        replicas = self._node.replicas.values()
-        job_seconds, job_type = max(self._job_waits[it.id].measure(it.state, time.monotonic()) for it in replicas)
+        job_seconds, job_type = self._measure_job_wait(growth.seconds)
         recent_costs = sum((it.costs for it in self._samples), Counter[str]())
         load.job_type = job_type[:_MAX_NAME_LENGTH]
         load.process_id = max(recent_costs, key=recent_costs.__getitem__, default="")
         load.recent = self._describe_recent(job_seconds)
         self._add_to_day(sample)
+
+    def _measure_job_wait(self, seconds: float) -> tuple[float, str]:
+        node = self._node
+        if not node.has_read_logs:
+            # A state that is being loaded lacks its jobs.
+            return 0.0, ""
+        limits = self._keeper.child.reached_limits
+        now = node.clock.read_ms()
+        at_limit = (*limits.list_types(now), *limits.list_starved(now))
+        return max(self._job_waits[it.id].measure(it.state, seconds, at_limit) for it in node.replicas.values())
 
     def _take_costs(self) -> Counter[str]:
         taken: Counter[str] = Counter()

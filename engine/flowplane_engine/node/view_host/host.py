@@ -21,13 +21,14 @@ from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
 from flowplane_engine.protocol.earlier_releases import read_any_response
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.history import ReadCheckpoint
-from flowplane_engine.protocol.messages import ClientRequest, InboundRequest, Presence, Response
+from flowplane_engine.protocol.messages import MAX_READ_SECONDS, ClientRequest, InboundRequest, Presence, Response
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Fitness
 from flowplane_engine.protocol.sender_keys import KeyDigests, ReadSenderKeys
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.support.tasks import BackgroundTasks
+from flowplane_engine.support.timeouts import timeout_unless
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.access.audiences import Audiences
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host.cell_relay import CellRelay
     from flowplane_engine.node.view_host.view_election import Election
 
-_MAX_REQUESTS: Final = 32
+_MAX_CHANGES: Final = 32
 # The view shares its time fairly among the searches that it has, whereas those beyond this wait in one line.
 _MAX_SEARCHES: Final = 512
 # The first cell has the webhooks and the sender keys.
@@ -57,8 +58,9 @@ class ViewHost:
         self._keeper = keeper
         self._has_view = has_view
         self.audiences = audiences
-        self._requests = 0
+        self._changes = 0
         self._searches = asyncio.Semaphore(_MAX_SEARCHES)
+        self._page_reads = asyncio.Semaphore(_MAX_SEARCHES)
         self._intake = EventIntake(events.append, self._count_events)
         self._growth = GrowthHold(node, keeper, has_view=has_view)
         node.cells.serve(_SENDERS_TOPIC, self._serve_sender)
@@ -99,7 +101,7 @@ class ViewHost:
         call.token_version = self.audiences.current_version
         call.revoked_below_version = self.audiences.revoked_below_version
         if self._relay is not None:
-            return await self._relay.ask(call, 2 * RESPONSE_SECONDS + 1)
+            return await self._relay.ask(call, _choose_patience(call, 2 * RESPONSE_SECONDS) + 1)
         try:
             return await self._answer(call)
         except _NO_RESPONSE:
@@ -187,9 +189,10 @@ class ViewHost:
         if call.cell:
             # The request behind this one has a place already. Two full cells would otherwise wait for each other.
             return messages.read_response(await self._ask_active(call))
-        if call.rest_route:
+        if call.rest_route or _is_read(call):
             # An application's bursts wait in a queue of their own, so that they do not block the console.
-            async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
+            places = self._searches if call.rest_route else self._page_reads
+            async with asyncio.timeout(_choose_patience(call, 2 * RESPONSE_SECONDS)), places:
                 return read_any_response(call, await self._ask_active(call))
         if call.brings_events:
             if self._node.layout.is_cluster:
@@ -201,13 +204,13 @@ class ViewHost:
                 # A rollback would lose what only the event log has.
                 needs_view = election is not None and election.is_mixed
                 return await self._intake.receive(call, self._node.clock.read_ms(), needs_view=needs_view)
-        if self._requests >= _MAX_REQUESTS and not call.brings_events:
+        if self._changes >= _MAX_CHANGES and not call.brings_events:
             raise Unavailable("The history is busy.")
-        self._requests += 1
+        self._changes += 1
         try:
             return read_any_response(call, await self._ask_active(call))
         finally:
-            self._requests -= 1
+            self._changes -= 1
 
     async def _ask_first_cell(self, request: InboundRequest | ReadSenderKeys) -> bytes:
         return await self._node.cells.ask_cell(
@@ -251,8 +254,7 @@ class ViewHost:
                 except NotLeader:
                     pass
                 except _NO_RESPONSE:
-                    is_read = isinstance(request, ClientRequest) and request.method == "GET"
-                    is_read |= isinstance(request, ReadSenderKeys)
+                    is_read = _is_read(request) or isinstance(request, ReadSenderKeys)
                     if not is_read or self._keeper.look_around().active == active:
                         raise
             await asyncio.sleep(TICK_SECONDS)
@@ -261,13 +263,18 @@ class ViewHost:
     async def _ask(
         self, node_id: int, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys
     ) -> bytes:
+        seconds = _choose_patience(request, RESPONSE_SECONDS)
         if node_id == self._node.layout.node_id:
             self._keeper.wake()
-            async with asyncio.timeout(RESPONSE_SECONDS):
+            async with asyncio.timeout(seconds), timeout_unless(self._is_view_working, RESPONSE_SECONDS):
                 return await self._keeper.child.call(request, time.monotonic() + RESPONSE_SECONDS - 1)
-        if content := await self._node.call_view(node_id, messages.encode(request), RESPONSE_SECONDS + 1):
+        if content := await self._node.call_view(node_id, messages.encode(request), seconds + 1):
             return content
         raise Unavailable("The history has not answered its own node.")
+
+    def _is_view_working(self) -> bool:
+        child = self._keeper.child
+        return child.is_answering and child.stored.state in ("current", "behind") and not self._node.problem
 
     async def _serve_peer(self, content: bytes) -> bytes:
         with suppress(*_NO_RESPONSE):
@@ -295,3 +302,12 @@ class ViewHost:
     async def _tell(self, node_id: int, presence: Presence) -> None:
         with suppress(*_NO_RESPONSE):
             await self._ask(node_id, presence)
+
+
+def _is_read(request: object) -> bool:
+    return isinstance(request, ClientRequest) and request.method == "GET"
+
+
+def _choose_patience(request: object, seconds: float) -> float:
+    """A read gets longer, because the view's own node ends it as soon as the view stops working."""
+    return MAX_READ_SECONDS if _is_read(request) else seconds

@@ -130,7 +130,8 @@ class ViewChild:
         self._is_connected = asyncio.Event()
         self._knows_cells = False
         self._asked_at: float | None = None
-        self._reached_limits = ReachedLimits(node)
+        self._answered_at = 0.0
+        self.reached_limits = ReachedLimits(node)
         self._sent_variables: list[ClusterVariable] | None = None
         self._timeline = node.freeze.timeline
         node.freeze.listeners.append(self._follow_freeze)
@@ -144,6 +145,11 @@ class ViewChild:
     def is_silent(self) -> bool:
         """Whether it has stopped answering."""
         return self.is_running and self._asked_at is not None and time.monotonic() - self._asked_at > RESPONSE_SECONDS
+
+    @property
+    def is_answering(self) -> bool:
+        """Whether it has reported lately, so that a slow read is worth waiting for."""
+        return self.is_running and time.monotonic() - self._answered_at < RESPONSE_SECONDS
 
     @property
     def unviewed_records(self) -> int:
@@ -177,7 +183,8 @@ class ViewChild:
         if not self.is_active:
             raise Unavailable("The view has restarted as a standby.")
         request.deadline = deadline
-        reply = await channel.request(messages.encode(request))
+        is_read = isinstance(request, ClientRequest) and request.method == "GET"
+        reply = await channel.request(messages.encode(request), may_withdraw=is_read)
         is_copy = isinstance(request, ClientRequest) and request.rest_route == messages.COPY_SETTINGS_ROUTE
         if is_copy or (request.method != "GET" and request.target.startswith(_REPORTED_CHANGES)):
             # The client's next instance must find tracing on or off, and the standbys must hear of a rebuild.
@@ -306,9 +313,9 @@ class ViewChild:
             progress.use = None
         progress.common_format = node.find_common_format()
         progress.paused = states[0].controls.paused
-        progress.starved = self._reached_limits.list_starved(progress.now)
+        progress.starved = self.reached_limits.list_starved(progress.now)
         progress.defects = describe_defects(node)
-        progress.at_limit = (*self._reached_limits.list_types(progress.now), *progress.starved)
+        progress.at_limit = (*self.reached_limits.list_types(progress.now), *progress.starved)
         # A node that loads its state has no variables for a moment, and the view must keep the last ones.
         if node.is_ready and states[0].cluster_variables.rows is not self._sent_variables:
             progress.cluster_variables = states[0].cluster_variables.rows
@@ -340,6 +347,7 @@ class ViewChild:
     async def _report_once(self, channel: Channel) -> Progress:
         progress = self._describe_progress()
         self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
+        self._answered_at = time.monotonic()
         self.lag.follow(self.stored)
         if progress.cluster_variables is not None:
             self._sent_variables = progress.cluster_variables

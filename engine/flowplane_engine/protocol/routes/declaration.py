@@ -7,7 +7,7 @@ name is the operation's id, and its docstring is the summary and description. It
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from enum import StrEnum
 from functools import cached_property
 from http import HTTPStatus
@@ -157,7 +157,8 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
         reveals_secret: no later response has that secret, so the change does not begin while a cell is missing.
         may_scan: the handler only reads `request.database` and awaits nothing. If it overruns its turn, it runs again
             in another thread.
-        prepare: runs before the view's handler, in the view's own thread and without a time limit.
+        prepare: returns short steps that run before the view's handler, in the view's own thread.
+        reads_stalls: the view brings its stalls up to date before the handler, so that the search can be a scan.
         own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
         checks_etag: the handler honours `If-Match`.
         proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
@@ -172,7 +173,8 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     changes_all_cells: bool = False
     reveals_secret: bool = False
     may_scan: bool = False
-    prepare: Callable[[_Request_contra], None] | None = None
+    prepare: Callable[[_Request_contra], Iterable[None]] | None = None
+    reads_stalls: Callable[[_Request_contra], bool] | bool = False
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK

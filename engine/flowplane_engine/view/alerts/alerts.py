@@ -163,6 +163,8 @@ class Alerts:
     async def look(self, seconds: float, *, is_active: bool) -> None:
         """Search for stalls once. The first cell's active view has all alerts but the one about that cell."""
         cells = self._stalls.cells
+        if not cells.are_several and (as_of := self._stalls.complete_at) is not None:
+            await self._stalls.refresh_own(as_of)
         as_of = self._stalls.complete_at
         is_complete = as_of is not None
         if not cells.are_several:

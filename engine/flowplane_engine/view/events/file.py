@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.protocol.messages import EVENTS_FILE
 from flowplane_engine.support.files import sync
 from flowplane_engine.view.history.tables.database import is_damage
+from flowplane_engine.view.history.tables.readers import in_this_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,6 +27,7 @@ PRAGMA synchronous = NORMAL;
 PRAGMA cache_size = -16000;
 PRAGMA temp_store = MEMORY;
 PRAGMA secure_delete = FAST;
+ATTACH ':memory:' AS notes;
 """
 # No number is given twice, so readers keep one as their position. Numbers have gaps.
 _TABLES: Final = f"""
@@ -98,15 +100,18 @@ class _Cursor(sqlite3.Cursor):
 
 
 class _Connection(sqlite3.Connection):
-    """Its cursors come from `cursor`, because only that drops the connection's references to earlier ones."""
+    """Its cursors come from `cursor`, because only that drops the connection's references to earlier ones.
+
+    During a scan, its statements go to that thread's reader.
+    """
 
     executescript = _naming_damage(sqlite3.Connection.executescript)
     __exit__ = _naming_damage(sqlite3.Connection.__exit__)
 
     def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
-        cursor: sqlite3.Cursor = self.cursor(_Cursor).execute(sql, parameters)
+        cursor: sqlite3.Cursor = in_this_thread(self).cursor(_Cursor).execute(sql, parameters)
         return cursor
 
     def executemany(self, sql: str, parameters: Any, /) -> sqlite3.Cursor:
-        cursor: sqlite3.Cursor = self.cursor(_Cursor).executemany(sql, parameters)
+        cursor: sqlite3.Cursor = in_this_thread(self).cursor(_Cursor).executemany(sql, parameters)
         return cursor

@@ -30,7 +30,7 @@ class _View(ReadSide, Protocol):
 
 
 _Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request](FIRST_EVENTS, spread=Spread.FIRST_CELL)
+route = Router[_Request](FIRST_EVENTS, spread=Spread.FIRST_CELL, may_scan=True)
 
 
 class _Data(msgspec.Struct):

@@ -90,6 +90,10 @@ class EventStore:
             return 0
         return self._database.execute("SELECT max(number) FROM events").fetchone()[0] or 0
 
+    def list_databases(self) -> list[sqlite3.Connection]:
+        """Return the connection, if there is one."""
+        return [] if self._database is None else [self._database]
+
     def find_stalls(self) -> list[Stall]:
         """Return a stall if this release cannot read the file."""
         if not self._is_of_later_release:

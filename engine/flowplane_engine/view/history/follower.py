@@ -50,6 +50,7 @@ MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
 # A standby without history copies another view in seconds, while reading a long log under load takes minutes.
 _MAX_REPLAYED_RECORDS: Final = 1000
 _CURRENT_MS: Final = 10 * SECOND
+_ADVANCING_SECONDS: Final = 8.0
 # A transaction also ends after this much of values that the log only names.
 _MAX_COPIED_BYTES: Final = 8 * 1024 * 1024
 # What an event raises if it does not fit the tables.
@@ -89,6 +90,7 @@ class Follower:
         self.others: list[Callable[[Progress], Awaitable[bool]]] = []
         self.before_rebuild: Callable[[], None] = lambda: None
         self._is_other_log = False
+        self._stored_at = 0.0
         self._connecting = asyncio.Lock()
         self._reported_at = time.monotonic()
         self._database = database
@@ -122,6 +124,11 @@ class Follower:
     def is_complete(self) -> bool:
         """Whether the file has all instances, as they were at `as_of`."""
         return self.state in (ViewState.CURRENT, ViewState.BEHIND)
+
+    @property
+    def is_advancing(self) -> bool:
+        """Whether it has stored records lately, so that waiting for it will end."""
+        return self.is_complete and time.monotonic() - self._stored_at < _ADVANCING_SECONDS
 
     @property
     def positions(self) -> dict[int, int]:
@@ -322,6 +329,7 @@ class Follower:
                         break
             if stored is not None:
                 projection.store_batches(batches, *stored)
+                self._stored_at = time.monotonic()
                 self._adapt_transactions(sum(map(len, messages)), time.thread_time() - began_at)
             # A replica lags, or the log was truncated since the report. The next one tells.
             if position == start or self._should_clear or self.progress.spare_bytes < MIN_SPARE_BYTES:

@@ -14,7 +14,7 @@ from flowplane_engine.view.events.schemas import FIRST_EVENTS
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.monitors import schemas
 from flowplane_engine.view.monitors.graph import describe_progress, read_totals
-from flowplane_engine.view.monitors.routes import MonitorRequest, find_tracker
+from flowplane_engine.view.monitors.routes import READS_CASES, MonitorRequest, find_tracker
 from flowplane_engine.view.monitors.tables import STEP_ORDER, split_numbers
 from flowplane_engine.view.queries.listing import Listing
 from flowplane_engine.view.queries.request import not_found
@@ -42,7 +42,7 @@ FROM monitor_steps WHERE case_number = (SELECT number FROM monitor_cases WHERE m
 ORDER BY {STEP_ORDER}"""
 _STUCK: Final = "number IN (SELECT number FROM stuck_cases WHERE monitor = ? AND {})"
 
-route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.FIRST_CELL)
+route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.FIRST_CELL, **READS_CASES)
 
 
 @route("GET", "monitors/{monitor_id}/variants")

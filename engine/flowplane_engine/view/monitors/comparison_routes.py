@@ -20,7 +20,7 @@ from flowplane_engine.view.monitors.comparison.comparisons import StoredModel, i
 from flowplane_engine.view.monitors.comparison.job import Cases, Variant
 from flowplane_engine.view.monitors.graph import read_totals
 from flowplane_engine.view.monitors.partial_cases import count_partial_cases
-from flowplane_engine.view.monitors.routes import MonitorRequest, find_tracker
+from flowplane_engine.view.monitors.routes import READS_CASES, MonitorRequest, find_tracker
 from flowplane_engine.view.monitors.tables import split_numbers
 from flowplane_engine.view.queries.request import not_found, writing
 
@@ -100,16 +100,17 @@ def delete_monitor_model(request: MonitorRequest) -> None:
         request.view.comparisons.put(monitor.id, None)
 
 
-@route("GET", "monitors/{monitor_id}/comparison")
+@route("GET", "monitors/{monitor_id}/comparison", **READS_CASES)
 def get_comparison(request: MonitorRequest) -> schemas.Comparison:
     """Compare a monitor with its model."""
     tracker = find_tracker(request)
     comparisons = request.view.comparisons
-    if (comparison := comparisons.find(tracker.monitor.id)) is None:
+    if (comparison := request.run_in_turn(lambda _: comparisons.find(tracker.monitor.id))) is None:
         return _report("no_model", _NO_MODEL, None)
     if not is_installed():
         return _report("not_installed", _NOT_INSTALLED, comparison.model)
-    is_current = comparisons.refresh(comparison, read_cases(tracker, request.database, request.now), request.now)
+    cases = read_cases(tracker, request.database, request.now)
+    is_current = request.run_in_turn(lambda _: comparisons.refresh(comparison, cases, request.now))
     if comparison.outcome is None:
         return _report("computing", _COMPUTING, comparison.model)
     if comparison.outcome.result is None:

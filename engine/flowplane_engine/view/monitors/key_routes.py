@@ -124,7 +124,7 @@ def _merge_samples(request: _Request, parts: list[KeySamples]) -> KeySamples:
     return {"items": items + [it for it in samples if not it["instance_key"]]}
 
 
-@route("GET", "key-samples", needs=Scope.READ_VARIABLES, merge=_merge_samples)
+@route("GET", "key-samples", needs=Scope.READ_VARIABLES, merge=_merge_samples, may_scan=True)
 def list_key_samples(request: _Request, query: KeySampleQuery) -> KeySamples:
     """Preview the business keys of a process or a monitor."""
     with refusing_invalid():

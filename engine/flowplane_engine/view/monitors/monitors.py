@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.history.losses import LossCounter
     from flowplane_engine.view.monitors.tracker import Tracker
     from flowplane_engine.view.monitors.trackers import Trackers
+    from flowplane_engine.view.queries.scans import Scans
     from flowplane_engine.view.settings.retention import Retention
     from flowplane_engine.view.settings.store import SettingsStore
     from flowplane_engine.view.stalls.finder import StallFinder
@@ -78,7 +79,7 @@ class Monitors:
     def find(self, monitor_id: str) -> Tracker | None:
         """Return a monitor's tracker. Raises `LaterFormat`."""
         if monitor_id in self.definitions:
-            return self.open().read_all()[monitor_id]
+            return self.open().read_all().get(monitor_id)
         return None
 
     def put(self, monitor: Monitor) -> None:
@@ -92,6 +93,12 @@ class Monitors:
         trackers = self.open()
         self.definitions.delete(monitor_id)
         self._follow(trackers)
+
+    async def refresh_stalls(self, scans: Scans, now: int) -> None:
+        """Run the searches behind `find_stalls` as scans."""
+        for tracker in self._list_trackers():
+            if tracker.is_evaluated:
+                await tracker.stalls.refresh(scans, tracker.monitor, now)
 
     def find_stalls(self, now: int) -> list[Stall]:
         """Return the stalls of all monitors, those with the most cases first."""

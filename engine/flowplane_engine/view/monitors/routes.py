@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 import msgspec
 
@@ -21,6 +21,8 @@ from flowplane_engine.view.monitors.graph import read_graph, read_totals
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
     from flowplane_engine.view.monitors.monitors import Monitors
@@ -37,11 +39,22 @@ MonitorRequest: TypeAlias = FeatureRequest[_View]
 route = Router[MonitorRequest](FIRST_EVENTS, spread=Spread.FIRST_CELL)
 
 
+def _catch_up(request: MonitorRequest) -> Iterator[None]:
+    monitors = request.view.monitors
+    for monitor_id in [request.name] if request.name else list(monitors.definitions):
+        if tracker := monitors.find(monitor_id):
+            tracker.refresh()
+            yield
+
+
+# The options of a route that reads a monitor's cases.
+READS_CASES: Final[dict[str, Any]] = {"prepare": _catch_up, "reads_stalls": True, "may_scan": True}
+
+
 def find_tracker(request: MonitorRequest, monitor_id: str = "") -> Tracker:
     """Return the tracker of a monitor, by default of the one in the path. Raises `Refused`."""
     if (tracker := request.view.monitors.find(monitor_id or request.name)) is None:
         raise not_found(f"This cluster has no monitor {request.name[:100]!r}.")
-    tracker.refresh()
     return tracker
 
 
@@ -56,14 +69,14 @@ def _describe(request: MonitorRequest, monitor_id: str = "") -> schemas.Monitor:
     }
 
 
-@route("GET", "monitors")
+@route("GET", "monitors", **READS_CASES)
 def list_monitors(request: MonitorRequest) -> schemas.Monitors:
     """List monitors."""
-    items = [_describe(request, monitor_id) for monitor_id in request.view.monitors.definitions]
+    items = [_describe(request, monitor_id) for monitor_id in list(request.view.monitors.definitions)]
     return {"items": items, "total": len(items)}
 
 
-@route("GET", "monitors/{monitor_id}")
+@route("GET", "monitors/{monitor_id}", **READS_CASES)
 def get_monitor(request: MonitorRequest) -> schemas.Monitor:
     """Read a monitor."""
     return _describe(request)
@@ -117,6 +130,7 @@ def _store(request: MonitorRequest, monitor: Monitor) -> schemas.Monitor:
         raise Refused(detail, HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
     with writing("monitors"):
         request.view.monitors.put(msgspec.structs.replace(monitor, changed_by=request.actor_id))
+    find_tracker(request, monitor.id).refresh()
     return _describe(request, monitor.id)
 
 
@@ -133,7 +147,7 @@ def delete_monitor(request: MonitorRequest) -> None:
         request.view.monitors.delete(monitor.id)
 
 
-@route("GET", "monitors/{monitor_id}/graph")
+@route("GET", "monitors/{monitor_id}/graph", **READS_CASES)
 def get_monitor_graph(request: MonitorRequest) -> schemas.Graph:
     """Read a monitor's process."""
     return read_graph(find_tracker(request), request.now)

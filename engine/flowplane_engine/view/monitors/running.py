@@ -1,6 +1,6 @@
 """Tracks which cases have a running instance, so that no request has to read all running instances.
 
-The tables are temporary. After a restart they fill again, because a monitor then reads every running instance.
+The tables are in memory. After a restart they fill again, because a monitor then reads every running instance.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ WHERE number = {row}.number ON CONFLICT (monitor, variant) DO UPDATE SET count =
 _IS_ONLY_INSTANCE: Final = """
 NOT EXISTS (SELECT 1 FROM running_cases WHERE number = {row}.number AND instance != {row}.instance)"""
 RUNNING_TABLES: Final = f"""
-CREATE TEMP TABLE IF NOT EXISTS running_cases (number INT, instance INT, PRIMARY KEY (number, instance)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS notes.running_cases (number INT, instance INT, PRIMARY KEY (number, instance)) WITHOUT ROWID;
 -- A case counts once, however many of its instances run.
-CREATE TEMP TABLE IF NOT EXISTS running_variants (monitor INT, variant INT, last_activity INT, count INT,
+CREATE TABLE IF NOT EXISTS notes.running_variants (monitor INT, variant INT, last_activity INT, count INT,
     PRIMARY KEY (monitor, variant)) WITHOUT ROWID;
 CREATE TEMP TRIGGER IF NOT EXISTS count_running_case AFTER INSERT ON running_cases
 WHEN {_IS_ONLY_INSTANCE.format(row="new")} BEGIN {_COUNT.format(row="new", change=1)}; END;

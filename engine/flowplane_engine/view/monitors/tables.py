@@ -64,7 +64,7 @@ CREATE TABLE IF NOT EXISTS monitor_returns (monitor INT, system INT, via INT, co
 CREATE TEMP TABLE IF NOT EXISTS touched_cases (number INTEGER PRIMARY KEY, since INT, changed_at INT);
 CREATE TEMP TABLE IF NOT EXISTS touched_edges (sign INT, source INT, target INT, time INT, wait_ms INT, bucket INT);
 -- The result of the last search for stalls. `is_in_engine`: the stall of an instance reports the case.
-CREATE TEMP TABLE IF NOT EXISTS stuck_cases (monitor INT, number INT, activity INT, since INT, is_in_engine INT,
+CREATE TABLE IF NOT EXISTS notes.stuck_cases (monitor INT, number INT, activity INT, since INT, is_in_engine INT,
     PRIMARY KEY (monitor, number)) WITHOUT ROWID;
 """
 # A row whose count falls to 0 is deleted.
@@ -79,7 +79,7 @@ _KEYS_OF_COUNTS: Final = {
 
 
 def create_tables(database: sqlite3.Connection) -> None:
-    """Create what is missing, and the functions that the queries use. Not every SQLite has logarithms."""
+    """Create what is missing, and the functions that the queries use."""
     database.executescript(_TABLES + RUNNING_TABLES)
     for (table, key), change in product(_KEYS_OF_COUNTS.items(), ("INSERT", "UPDATE")):
         is_same = " AND ".join(f"{column} = new.{column}" for column in key)
@@ -87,6 +87,11 @@ def create_tables(database: sqlite3.Connection) -> None:
             f"CREATE TEMP TRIGGER IF NOT EXISTS {table}_{change} AFTER {change} ON {table} WHEN new.count = 0 "
             f"BEGIN DELETE FROM {table} WHERE {is_same}; END"
         )
+    add_wait_functions(database)
+
+
+def add_wait_functions(database: sqlite3.Connection) -> None:
+    """Give a connection the monitors' SQL functions. Not every SQLite has logarithms."""
     database.create_function("wait_bucket", 1, _find_bucket, deterministic=True)
     database.create_function("log_of_wait", 1, lambda wait_ms: math.log(max(wait_ms, 1)), deterministic=True)
 

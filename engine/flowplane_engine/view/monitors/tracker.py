@@ -6,6 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.history.tables.gaps import Gap, list_gaps
+from flowplane_engine.view.history.tables.readers import in_this_thread
 from flowplane_engine.view.monitors.baselines import ActivityBaselines
 from flowplane_engine.view.monitors.cases import Cases
 from flowplane_engine.view.monitors.ends import Ends
@@ -80,11 +81,11 @@ class Tracker:
     def list_gaps(self) -> list[Gap]:
         """Return the gaps in what the monitor reads."""
         if self.monitor.processes:
-            gaps = list_gaps(self._history, "history")
+            gaps = list_gaps(in_this_thread(self._history), "history")
         else:
             gaps = []
         if self.monitor.takes_events:
-            gaps += list_gaps(self._history, "events")
+            gaps += list_gaps(in_this_thread(self._history), "events")
         return gaps
 
     def read_names(self) -> Names:
@@ -93,7 +94,7 @@ class Tracker:
 
     def find_ends(self, now: int) -> Ends:
         """Return where the cases end, and which of them have a running instance."""
-        return Ends(self.monitor, self.cases, self._history, partial(self._guess_end, now))
+        return Ends(self.monitor, self.cases, in_this_thread(self._history), partial(self._guess_end, now))
 
     def _guess_end(self, now: int, number: int, activity: Activity, stopped_count: int) -> bool:
         # After a restart, a running instance seems to have stopped until the monitor has read it again.

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.times import DAY, MINUTE
 from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.readers import is_scanning
 from flowplane_engine.view.monitors.cases import Cases
 from flowplane_engine.view.monitors.changes import Changes
 from flowplane_engine.view.monitors.tables import create_tables
@@ -46,7 +47,8 @@ class Trackers:
 
     def read_all(self) -> dict[str, Tracker]:
         """Return the trackers by the ids of their monitors."""
-        self._changes.check_build()
+        if not is_scanning():
+            self._changes.check_build()
         return self._trackers
 
     def follow(self, monitors: Sequence[Monitor], *, is_complete: bool) -> None:
@@ -61,12 +63,14 @@ class Trackers:
             selections += [selection for (selection,) in stored if selection not in followed]
         numbers = self._assign_numbers(selections)[: len(monitors)]
         known = {tracker.number: tracker for tracker in self._trackers.values()}
-        self._trackers = {}
+        # A scan may read the trackers meanwhile.
+        trackers = {}
         for tracker in known.values():
             tracker.stalls.forget()
         for monitor, number in zip(monitors, numbers, strict=True):
-            tracker = self._trackers[monitor.id] = known.get(number) or Tracker(monitor, number, self._around)
+            tracker = trackers[monitor.id] = known.get(number) or Tracker(monitor, number, self._around)
             tracker.monitor = monitor
+        self._trackers = trackers
         self._changes.report_to([it.engine_steps for it in self._trackers.values() if it.engine_steps])
 
     async def run(self) -> None:

@@ -1,7 +1,9 @@
 """The routes of a process's performance."""
 
+import asyncio
 import time
 from collections import ChainMap, defaultdict
+from collections.abc import Iterator
 from http import HTTPStatus
 from typing import Final, Protocol, TypeAlias, TypedDict
 
@@ -72,7 +74,6 @@ def _read_part(request: _Request, query: schemas.PerformanceQuery) -> _CellPerfo
     if not request.may(Scope.READ_VARIABLES):
         settings = replace(settings, split_variable="")
     shown = _find_definition(request, query.version)
-    _catch_up(request)
     readings = read_versions(database, settings, PERIODS[query.period], request.common_now)
     for version in {query.version, query.compare or query.version}:
         instances = {number: Reading(slowest=it.slowest, oldest=it.oldest) for number, it in readings.items()}
@@ -96,13 +97,33 @@ def _pack_part(request: _Request, query: schemas.PerformanceQuery) -> _PackedPar
     return {"content": msgspec.msgpack.encode(_read_part(request, query), enc_hook=Histogram.encode)}
 
 
-def _merge_parts(request: _Request, packed: list[_PackedPart]) -> schemas.Performance:
+def _catch_up(request: _Request) -> Iterator[None]:
+    deadline = time.thread_time() + _SUMMING_SECONDS
+    for _ in request.view.performance.catch_up():
+        if time.thread_time() >= deadline:
+            return
+        yield
+
+
+async def _merge_parts(request: _Request, packed: list[_PackedPart]) -> schemas.Performance:
+    return await asyncio.to_thread(_describe_packed, request, packed)
+
+
+def _describe_packed(request: _Request, packed: list[_PackedPart]) -> schemas.Performance:
     decoder = msgspec.msgpack.Decoder(_CellPerformance, dec_hook=lambda _, content: Histogram.decode(content))
     parts = [decoder.decode(it["content"]) for it in packed]
     return _describe(request, request.read_query(schemas.PerformanceQuery), parts)
 
 
-@route("GET", "processes/{process_id}/performance", part=_pack_part, part_type=_PackedPart, merge=_merge_parts)
+@route(
+    "GET",
+    "processes/{process_id}/performance",
+    part=_pack_part,
+    part_type=_PackedPart,
+    merge=_merge_parts,
+    may_scan=True,
+    prepare=_catch_up,
+)
 def get_performance(request: _Request, query: schemas.PerformanceQuery) -> schemas.Performance:
     """Read a process's performance."""
     return _describe(request, query, [_read_part(request, query)])
@@ -180,13 +201,6 @@ def set_performance_settings(request: _Request, body: schemas.PerformanceChoice)
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
         entries.put(ProcessSettings(process_id, body.target_ms, body.warning_percent, variable))
     return _describe_settings(entries[process_id])
-
-
-def _catch_up(request: _Request) -> None:
-    deadline = time.thread_time() + _SUMMING_SECONDS
-    for _ in request.view.performance.catch_up():
-        if time.thread_time() >= deadline:
-            return
 
 
 def _find_definition(request: _Request, version: int | None) -> tuple[int, int, str] | None:

@@ -11,6 +11,7 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.support.times import describe_duration
 from flowplane_engine.view.history.follower import MIN_SPARE_BYTES
 from flowplane_engine.view.history.sums.summing import sum_next
+from flowplane_engine.view.history.tables.readers import in_this_thread
 from flowplane_engine.view.performance.splits import add_instances, finish_rebuild, follow_choices, split_earlier
 from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, find_place
 
@@ -83,7 +84,8 @@ class PerformanceTracker:
 
     def find_stalls(self, now: int) -> Iterator[Stall]:
         """Yield the instances at risk apart from the late ones, so that one late instance cannot mute the warning."""
-        for settings in self.entries.values():
+        database = in_this_thread(self._database)
+        for settings in list(self.entries.values()):
             if (target_ms := settings.target_ms) is None:
                 continue
             target = describe_duration(target_ms)
@@ -93,10 +95,10 @@ class PerformanceTracker:
                 ("at_risk", "The target time is at risk", early, settings.warning_ms, now - target_ms),
             ):
                 held = Tokens(_INSTANCES, "key", "started_at", _STARTED_BETWEEN, (settings.id, earliest, now - age))
-                count, first = held.summarize(self._database)
+                count, first = held.summarize(database)
                 if count:
                     explanation = f"{_COUNT_WORDS.write(count)} used more than {limit}."
-                    place = find_place(self._database, settings.id, settings.id)
+                    place = find_place(database, settings.id, settings.id)
                     yield Stall(
                         Reason.TARGET_TIME,
                         summary,

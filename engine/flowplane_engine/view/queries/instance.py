@@ -66,7 +66,7 @@ class InstanceVariableQuery(PageQuery, kw_only=True):
     search: Annotated[str, about("A part of the name, in upper or lower case.", since="1.8.0")] = ""
 
 
-@route("GET", "instances/{instance_key}")
+@route("GET", "instances/{instance_key}", reads_stalls=True)
 async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
     instance = find_instance(request)

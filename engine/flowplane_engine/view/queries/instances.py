@@ -64,7 +64,7 @@ def select_instances(
     listing.filter_time("started_at", wanted.started_after, wanted.started_before)
     if len(any_of) > 1 and "active" in states and "active" not in any_of:
         if "stuck" in any_of:
-            stuck, stalls = request.run_in_turn(lambda own: own.view.stalls.select_instances(own.now))
+            stuck, stalls = request.view.stalls.select_instances(request.now)
         else:
             stuck = ""
             stalls = []
@@ -122,9 +122,7 @@ def _list_subsets(
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
         subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
     if wanted.stall or any_of == {"stuck"}:
-        stuck = request.run_in_turn(
-            lambda own: own.view.stalls.select_instances(own.now, wanted.stall, include_callers=include_callers)
-        )
+        stuck = request.view.stalls.select_instances(request.now, wanted.stall, include_callers=include_callers)
         subsets.append((*stuck, ""))
     if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
         owners = f"SELECT instance FROM incidents WHERE {incidents[0]}"
@@ -176,22 +174,23 @@ def _merge_instances(request: ViewRequest, parts: list[Json]) -> Page[schemas.In
     return page
 
 
-@route("GET", "instances", merge=_merge_instances)
+def _filters_by_stall(request: ViewRequest) -> bool:
+    return "stall" in request.parameters or any("stuck" in states for states in request.parameters.get("state", ()))
+
+
+@route("GET", "instances", merge=_merge_instances, reads_stalls=_filters_by_stall)
 def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
     """Search instances."""
     if query.column:
         request.require(Scope.READ_VARIABLES)
     with refusing_invalid():
         paths = list(map(clean_path, query.column))
-    if query.stall:
-        page = request.run_in_turn(lambda own: _read_page(own, query))
-    else:
-        page = _read_page(request, query)
+    page = _read_page(request, query)
     for item in page["items"]:
         show_identity(request, item)
         if paths:
             item["columns"] = [read_column(request.database, int(item["key"]), path) for path in paths]
-    request.run_in_turn(lambda own: _add_tokens(own, page["items"]))
+    _add_tokens(request, page["items"])
     return page
 
 

@@ -18,7 +18,7 @@ from flowplane_engine.view.queries.merges import (
 )
 from flowplane_engine.view.queries.processes import LatestVersion, list_latest, merge_processes, read_processes
 from flowplane_engine.view.queries.request import ViewRequest
-from flowplane_engine.view.queries.stall_list import StallPart, describe_stalls, read_stall_part
+from flowplane_engine.view.queries.stall_list import StallPart, describe_stalls, read_stall_part, read_stalls
 
 if TYPE_CHECKING:
     pass
@@ -49,7 +49,8 @@ class _OverviewPart(StallPart):
 
 async def _read_part(request: ViewRequest, query: parameters.OverviewQuery) -> Json:
     stalls = await read_stall_part(request)
-    return {**stalls, "activity": _read_activity(request, query.range), "processes": list_latest(request)}
+    activity = await request.scan(lambda scanning: _read_activity(scanning, query.range))
+    return {**stalls, "activity": activity, "processes": await request.scan(list_latest)}
 
 
 async def _merge_overviews(request: ViewRequest, parts: list[_OverviewPart]) -> schemas.Overview:
@@ -61,11 +62,18 @@ async def _merge_overviews(request: ViewRequest, parts: list[_OverviewPart]) -> 
     return _describe(request, request.read_query(parameters.OverviewQuery).range, activity, stalls, processes)
 
 
-@route("GET", "overview", part=_read_part, part_type=_OverviewPart, merge=_merge_overviews)
+@route(
+    "GET",
+    "overview",
+    part=_read_part,
+    part_type=_OverviewPart,
+    merge=_merge_overviews,
+    may_scan=True,
+    reads_stalls=True,
+)
 def get_overview(request: ViewRequest, query: parameters.OverviewQuery) -> schemas.Overview:
     """Read a cluster's figures and its first stalls."""
-    view = request.view
-    stalls = describe_stalls(view.find_stalls(request.now), view.stalls.count_instances(request.now), _FIRST_STALLS)
+    stalls = describe_stalls(*read_stalls(request), _FIRST_STALLS)
     processes = read_processes(request, _FIRST_PROCESSES)
     return _describe(request, query.range, _read_activity(request, query.range), stalls, processes)
 

@@ -128,7 +128,7 @@ class FeatureRequest(Request, Generic[_View_co]):
         return await self.view.scans.run(lambda reader: read(replace(self, reader=reader)), kind)
 
     def run_in_turn(self, read: Callable[[Self], _Result]) -> _Result:
-        """Run the part of a scan that needs the view's own thread, as the stalls and their temporary tables do."""
+        """Run the part of a scan that needs the view's own thread, such as reading the state of exports."""
         if self.database is self.view.database:
             return read(self)
         return self.view.scans.call_back(lambda reader: read(replace(self, reader=reader)))

@@ -7,16 +7,19 @@ import sqlite3
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, closing, contextmanager, suppress
+from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, suppress
+from contextvars import Context
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from flowplane_engine.protocol.messages import MAX_READ_SECONDS
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.fair_lock import FairLock
-from flowplane_engine.view.history.tables.database import connect_reader
+from flowplane_engine.view.history.tables.database import add_functions
+from flowplane_engine.view.history.tables.readers import find_file, open_reader, using_readers
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Hashable, Iterator
+    from collections.abc import AsyncIterator, Callable, Hashable, Iterable, Iterator, Sequence
 
 _Result = TypeVar("_Result")
 
@@ -27,9 +30,6 @@ _MAX_SECONDS: Final = 3.0
 _STEPS_BETWEEN_CHECKS: Final = 5000
 # In another thread, each check has to wait for the interpreter's lock.
 _STEPS_BETWEEN_SCAN_CHECKS: Final = 200_000
-# Each holds one of the node's places, and a longer line could hardly be served before its deadlines.
-_MAX_LONG_SCANS: Final = 16
-_RESPONSE_SECONDS: Final = 10.0
 
 
 class TooBroad(Refused):
@@ -71,36 +71,58 @@ class Scans:
 
     _loop: asyncio.AbstractEventLoop
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        list_others: Callable[[], Sequence[sqlite3.Connection]] = tuple,
+        extensions: Sequence[Callable[[sqlite3.Connection], object]] = (),
+    ) -> None:
+        """`list_others` returns the view's other files. `extensions` add SQL functions to each reader."""
         self._database = database
-        (self._file,) = database.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
+        self._list_others = list_others
+        self._extensions = (add_functions, *extensions)
+        self._file = find_file(database)
         self._threads = ThreadPoolExecutor(2, "scan")
         self._turns = FairLock()
         self._short_scans = FairLock()
         self._long_scans = FairLock()
 
-    async def run(self, read: Callable[[sqlite3.Connection], _Result], kind: Hashable = "") -> _Result:
-        """Return the result of a function that only reads, and that may be called again. Raises `Refused`."""
+    async def run(
+        self, read: Callable[[sqlite3.Connection], _Result], kind: Hashable = "", seconds: float | None = None
+    ) -> _Result:
+        """Return the result of a function that only reads, and that may be called again.
+
+        Raises:
+            TooBroad: its last attempt has used `seconds` of CPU time, by default those of a client's search.
+        """
         if not self._file:
             # A database in memory has no second connection.
-            return self._read_in_turn(read)
+            return self._read_in_turn(read, seconds)
         self._loop = asyncio.get_running_loop()
         async with self._turns.holding(kind):
             # Queries that have woken together must line up here, or all would run in one turn of the loop.
             await asyncio.sleep(0)
-            with suppress(TooBroad), limiting_time(self._database, seconds=_TURN_SECONDS):
-                return read(self._database)
+            with suppress(TooBroad):
+                return self._read_in_turn(read, _TURN_SECONDS)
         async with self._short_scans.holding(kind):
             self._empty_log()
             with suppress(TooBroad):
                 return await self._scan_in_thread(read, _SHORT_SCAN_SECONDS)
-        if self._long_scans.count_users() >= _MAX_LONG_SCANS:
-            detail = "Too many broad searches are running. Narrow this one down, or try again soon."
-            raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
         async with self._long_scans.holding(kind):
             async with self._short_scans.holding(None):
                 self._empty_log()
-            return await self._scan_in_thread(read, _MAX_SECONDS)
+            return await self._scan_in_thread(read, seconds or _MAX_SECONDS)
+
+    async def run_steps(self, steps: Iterable[None], kind: Hashable) -> None:
+        """Do work in the view's thread that may write. Each of its steps takes a turn."""
+        remaining = iter(steps)
+        while True:
+            async with self._turns.holding(kind):
+                await asyncio.sleep(0)
+                try:
+                    next(remaining)
+                except StopIteration:
+                    return
 
     @asynccontextmanager
     async def pausing(self) -> AsyncIterator[None]:
@@ -114,19 +136,29 @@ class Scans:
         async def take_turn() -> _Result:
             return self._read_in_turn(read)
 
-        return asyncio.run_coroutine_threadsafe(take_turn(), self._loop).result(_RESPONSE_SECONDS)
+        # The task must not inherit this thread's readers.
+        return Context().run(asyncio.run_coroutine_threadsafe, take_turn(), self._loop).result(MAX_READ_SECONDS)
 
-    def _read_in_turn(self, read: Callable[[sqlite3.Connection], _Result]) -> _Result:
-        with limiting_time(self._database):
+    def _read_in_turn(self, read: Callable[[sqlite3.Connection], _Result], seconds: float | None = None) -> _Result:
+        with limiting_time(self._database, *self._list_others(), seconds=seconds):
             return read(self._database)
 
     def _empty_log(self) -> None:
         """Scans that follow each other would otherwise let the write-ahead log grow without end."""
-        with suppress(sqlite3.OperationalError):
-            self._database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
+        for database in (self._database, *self._list_others()):
+            with suppress(sqlite3.OperationalError):
+                database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
 
     async def _scan_in_thread(self, read: Callable[[sqlite3.Connection], _Result], seconds: float) -> _Result:
         is_abandoned = threading.Event()
+        readers = {}
+        # Connections that stayed open would keep memory, and pages of erased data.
+        with ExitStack() as opening:
+            for database in (self._database, *self._list_others()):
+                readers[database] = opening.enter_context(closing(open_reader(database)))
+                for extend in self._extensions:
+                    extend(readers[database])
+            opened = opening.pop_all()
 
         def scan() -> _Result:
             deadline = time.thread_time() + seconds
@@ -134,14 +166,18 @@ class Scans:
             def is_over() -> bool:
                 return is_abandoned.is_set() or time.thread_time() > deadline
 
-            # A connection that stayed open would keep memory, and pages of erased data.
-            with closing(connect_reader(self._file)) as reader:
-                # A page, its total and its items must come from one state.
-                reader.execute("BEGIN")
-                with _interrupting((reader,), is_over, _STEPS_BETWEEN_SCAN_CHECKS):
-                    return read(reader)
+            with (
+                opened,
+                using_readers(readers),
+                _interrupting((*readers.values(),), is_over, _STEPS_BETWEEN_SCAN_CHECKS),
+            ):
+                return read(readers[self._database])
 
+        scanning = self._loop.run_in_executor(self._threads, scan)
         try:
-            return await self._loop.run_in_executor(self._threads, scan)
-        finally:
+            return await asyncio.shield(scanning)
+        except asyncio.CancelledError:
             is_abandoned.set()
+            # Whoever gets the lock next relies on the readers being closed.
+            await asyncio.gather(scanning, return_exceptions=True)
+            raise

@@ -28,7 +28,16 @@ class StallPart(msgspec.Struct):
 async def read_stall_part(request: ViewRequest, **_query: object) -> Json:
     """Return the members of a `StallPart`. Filters apply only after the merge, which changes texts and callers."""
     report = await request.view.all_stalls.report(request.now)
-    return {"report": report, "stuck_count": request.view.stalls.count_instances(request.now)}
+    return {"report": report, "stuck_count": await request.scan(_count_stuck)}
+
+
+def _count_stuck(request: ViewRequest) -> int:
+    return request.view.stalls.count_instances(request.now)
+
+
+def read_stalls(request: ViewRequest) -> tuple[list[Stall], int]:
+    """Return this cell's stalls, and the number of its stuck instances. A scan may call this."""
+    return request.run_in_turn(lambda own: own.view.find_stalls(own.now)), _count_stuck(request)
 
 
 def describe_stalls(stalls: list[Stall], stuck_count: int, limit: int | None = None) -> schemas.Stalls:
@@ -42,14 +51,16 @@ def _merge_stalls(request: ViewRequest, parts: list[StallPart]) -> schemas.Stall
     return describe_stalls([it for it in stalls if _matches(it, query)], sum(part.stuck_count for part in parts))
 
 
-@route("GET", "stalls", part=read_stall_part, part_type=StallPart, merge=_merge_stalls)
+@route(
+    "GET", "stalls", part=read_stall_part, part_type=StallPart, merge=_merge_stalls, may_scan=True, reads_stalls=True
+)
 def list_stalls(request: ViewRequest, query: parameters.StallQuery) -> schemas.Stalls:
     """List what is stuck.
 
     The filters do not change `stuck_count`.
     """
-    stalls = [it for it in request.view.find_stalls(request.now) if _matches(it, query)]
-    return describe_stalls(stalls, request.view.stalls.count_instances(request.now))
+    stalls, stuck_count = read_stalls(request)
+    return describe_stalls([it for it in stalls if _matches(it, query)], stuck_count)
 
 
 def _matches(stall: Stall, query: parameters.StallQuery) -> bool:
@@ -74,7 +85,7 @@ def confirm_alive(_request: ViewRequest) -> bool:
     return True
 
 
-@cell_route("POST", ROWS_PATH)
+@cell_route("POST", ROWS_PATH, may_scan=True, prepare=lambda request: request.view.stalls.read_new_messages())
 def share_rows(request: ViewRequest) -> list[list[Any]]:
     """Run shared queries for another cell."""
-    return request.view.stalls.share_rows(msgspec.json.decode(request.body, type=list[RowRequest]))
+    return request.view.stalls.shared.answer(msgspec.json.decode(request.body, type=list[RowRequest]))

@@ -13,7 +13,7 @@ from flowplane_engine.view.stalls.ranking import rank
 from flowplane_engine.view.stalls.stall import Reason, Stall
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.cells import CellViews
@@ -53,8 +53,14 @@ class ClusterStalls:
     """The stalls of all cells. It keeps none of them, because they may quote data that another cell erases."""
 
     def __init__(
-        self, finder: StallFinder, follower: Follower, cells: CellViews, find_own: Callable[[int | None], list[Stall]]
+        self,
+        finder: StallFinder,
+        follower: Follower,
+        cells: CellViews,
+        find_own: Callable[[int | None], list[Stall]],
+        refresh_own: Callable[[int], Awaitable[None]],
     ) -> None:
+        self.refresh_own = refresh_own
         self.cells = cells
         self.shared = finder.shared
         self.find_own = find_own
@@ -77,7 +83,7 @@ class ClusterStalls:
     async def report(self, now: int | None, *, renews: bool = False) -> StallReport:
         """Return what is stuck in this cell. `renews` is as in `StallFinder.consult_other_cells`."""
         if now is not None:
-            await self._finder.consult_other_cells(now, renews=renews)
+            await self._finder.consult_other_cells(now, self.refresh_own, renews=renews)
         database = self.shared.database
         stalls = [replace(it, tokens=None, oldest_token=it.find_oldest_token(database)) for it in self.find_own(now)]
         is_complete = now is not None and self.complete_at is not None

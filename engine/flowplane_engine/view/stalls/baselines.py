@@ -89,7 +89,6 @@ class Baselines:
 
     def __init__(self, shared: SharedRows) -> None:
         self._shared = shared
-        self._database = shared.database
         self._known: dict[tuple[int, ...], Baseline | None] = {}
         self._since = 0
 
@@ -98,17 +97,19 @@ class Baselines:
         if not 0 <= now - self._since < _KEPT_MS:
             self._known = {}
             self._since = now
-        if place.steps not in self._known:
+        # A scan and the view's thread may search at once.
+        known = self._known
+        if place.steps not in known:
             rows = self._shared.read(_PACE, place.process_id, place.element_id)
             if self._shared.is_pending(_PACE, place.process_id, place.element_id):
                 return None
-            self._known[place.steps] = self._learn(place, rows, now)
-        return self._known[place.steps]
+            known[place.steps] = self._learn(place, rows, now)
+        return known[place.steps]
 
     def _learn(self, place: Place, rows: list[Any], now: int) -> Baseline | None:
-        (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
+        (role,) = self._shared.database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
         slots = _merge_slots(rows) if self._shared.has_other_cells else [row[2:] for row in rows]
-        gaps = list_gaps(self._database, "history")
+        gaps = list_gaps(self._shared.database, "history")
         return learn_baseline(slots, now, gaps, is_done_by_people=role == "user_task")
 
 

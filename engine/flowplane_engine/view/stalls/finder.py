@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.history.calls import with_callers
+from flowplane_engine.view.history.tables.database import count_rebuilds
+from flowplane_engine.view.history.tables.readers import is_scanning
 from flowplane_engine.view.stalls.baselines import Baselines
 from flowplane_engine.view.stalls.callers import add_callers
 from flowplane_engine.view.stalls.incidents import IncidentGroups
@@ -14,14 +17,15 @@ from flowplane_engine.view.stalls.messages import find_unmatched_messages
 from flowplane_engine.view.stalls.overdue_tasks import find_overdue_tasks
 from flowplane_engine.view.stalls.ranking import count_held, rank
 from flowplane_engine.view.stalls.rules import RULES
-from flowplane_engine.view.stalls.shared_rows import RowRequest, SharedRows
+from flowplane_engine.view.stalls.shared_rows import SharedRows
 from flowplane_engine.view.stalls.stall import Reason
 from flowplane_engine.view.stalls.waits import find_long_waits
 from flowplane_engine.view.stalls.workers import find_missing_workers
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable, Iterator
 
+    from flowplane_engine.view.queries.scans import Scans
     from flowplane_engine.view.stalls.stall import Stall
 
 # SQLite joins at most 500 queries.
@@ -32,6 +36,13 @@ _COSTLY_MS: Final = 50
 _REST: Final = 10
 # One answer leads to the next question: the names of lost messages, those messages, the awaited keys, their number.
 _MAX_ROUNDS: Final = 4
+
+
+class _Result(NamedTuple):
+    stalls: list[Stall]
+    found_at: int = -1
+    rest_ms: float = 0
+    needed_scan: bool = False
 
 
 class StallFinder:
@@ -48,70 +59,92 @@ class StallFinder:
         self._find_by_settings = find_by_settings
         self._explain = explain
         self.shared = shared
-        self._database = shared.database
         self._incidents = IncidentGroups(shared)
         self._baselines = Baselines(shared)
-        self._stalls: list[Stall] = []
-        self._found_at = self._changes = -1
-        self._rest_ms = 0.0
+        self._last = _Result([])
+        self._changes = -1
+
+    async def refresh(self, scans: Scans, now: int) -> None:
+        """Search again unless the last result is fresh. Only one call may run at a time."""
+        database = self.shared.database
+        while not self._is_fresh(now):
+            await scans.run_steps(self.read_new_messages(), "stalls")
+            generation = self.shared.forget_count, count_rebuilds(database)
+            changes = database.total_changes
+            result = await scans.run(lambda _: self._search(now), "stalls", math.inf)
+            # Otherwise the result may quote what an erasure has removed meanwhile.
+            if generation == (self.shared.forget_count, count_rebuilds(database)):
+                self._last = result
+                self._changes = changes
+                return
 
     def find(self, now: int) -> list[Stall]:
-        """Return the stalls, the heaviest first."""
-        database = self._database
-        lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
-        if not 0 <= now - self._found_at < lifetime:
-            started_at = time.thread_time()
-            explained = [stall for rule in RULES for stall in rule(database, now)]
-            explained += find_missing_workers(self.shared, now, self._baselines, runs_connectors=self.runs_connectors())
-            stalls = [
-                *self._incidents.find(),
-                *explained,
-                *(find_unmatched_messages(self.shared, now) if self.shared.is_first_cell else ()),
-                # These explain no long wait, because other tasks of the element may have no due date.
-                *find_overdue_tasks(database, now),
-                *find_long_waits(self.shared, now, self._baselines, explained),
-            ]
-            stalls = [*self._explain(stalls), *self._find_by_settings(now)]
-            stalls = rank(count_held(database, stall, now) for stall in stalls)
-            self._stalls = add_callers(database, stalls[:MAX_STALLS])
-            self._found_at = now
-            self._changes = database.total_changes
-            self._rest_ms = measure_rest(started_at)
-        return self._stalls
+        """Return the stalls, the heaviest first. Once the search has needed a scan, only `refresh` repeats it."""
+        last = self._last
+        if is_scanning():
+            return (self._search(now) if last.found_at < 0 else last).stalls
+        if not last.needed_scan and not self._is_fresh(now):
+            list(self.read_new_messages())
+            self._last = self._search(now)
+            self._changes = self.shared.database.total_changes
+        return self._last.stalls
+
+    def _is_fresh(self, now: int) -> bool:
+        lifetime = self._last.rest_ms or (_FRESH_MS if self._changes == self.shared.database.total_changes else 0)
+        return 0 <= now - self._last.found_at < lifetime
+
+    def _search(self, now: int) -> _Result:
+        database = self.shared.database
+        started_at = time.thread_time()
+        explained = [stall for rule in RULES for stall in rule(database, now)]
+        explained += find_missing_workers(self.shared, now, self._baselines, runs_connectors=self.runs_connectors())
+        stalls = [
+            *self._incidents.find(),
+            *explained,
+            *(find_unmatched_messages(self.shared, now) if self.shared.is_first_cell else ()),
+            # These explain no long wait, because other tasks of the element may have no due date.
+            *find_overdue_tasks(database, now),
+            *find_long_waits(self.shared, now, self._baselines, explained),
+        ]
+        stalls = [*self._explain(stalls), *self._find_by_settings(now)]
+        stalls = rank(count_held(database, stall, now) for stall in stalls)
+        stalls = add_callers(database, stalls[:MAX_STALLS])
+        return _Result(stalls, now, measure_rest(started_at), is_scanning())
 
     def forget(self) -> None:
         """Drop the last result, which may quote erased data or follow earlier settings."""
-        self._stalls = []
-        self._found_at = -1
+        self._last = _Result([])
         self.shared.forget_data()
 
-    async def consult_other_cells(self, now: int, *, renews: bool) -> None:
+    async def consult_other_cells(self, now: int, refresh: Callable[[int], Awaitable[None]], *, renews: bool) -> None:
         """Fetch the rows that `find` needs and has never had. If it `renews`, fetch the others again too."""
         if renews:
             await self.shared.renew(now)
             self._changes = -1
         for _ in range(_MAX_ROUNDS):
-            self.find(now)
+            await refresh(now)
             if not await self.shared.fetch_pending(now):
                 return
-            self._found_at = -1
+            self._last = self._last._replace(found_at=0)
+        await refresh(now)
 
-    def share_rows(self, requests: list[RowRequest]) -> list[list[Any]]:
-        """Return what the search in another cell wants to know."""
-        self._incidents.read_new_messages()
-        return self.shared.answer(requests)
+    def read_new_messages(self) -> Iterator[None]:
+        """Note the errors of new incidents, which searches here and in other cells need. Yields between steps."""
+        return self._incidents.read_new_messages()
 
     def list_steps(self) -> list[int]:
         """Return the steps at which the last search has found stuck tokens without an incident."""
-        waiting = (it for it in self._stalls if it.reason.is_stuck and it.tokens and it.tokens.table != "incidents")
+        waiting = (
+            it for it in self._last.stalls if it.reason.is_stuck and it.tokens and it.tokens.table != "incidents"
+        )
         return [step for it in waiting if it.place for step in it.place.steps]
 
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
-        here = [it for it in self._stalls if it.reason.is_stuck and it.place and step in it.place.steps]
+        here = [it for it in self._last.stalls if it.reason.is_stuck and it.place and step in it.place.steps]
         # A token's incident says more about it than its long wait, however many others wait.
         here.sort(key=lambda stall: list(Reason).index(stall.reason))
-        return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
+        return next((it for it in here if it.tokens and it.tokens.include(self.shared.database, key)), None)
 
     def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:
         """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
@@ -128,15 +161,18 @@ class StallFinder:
             query = with_callers(query)
         return query, [value for tokens in held for value in tokens.values]
 
-    def list_instances(self, now: int) -> list[int]:
-        """Return the instances that are stuck."""
+    def list_instances(self, now: int) -> str:
+        """Return the instances that are stuck, as JSON."""
         query, values = self.select_instances(now)
-        return [key for (key,) in self._database.execute(f"SELECT DISTINCT instance FROM ({query})", values)]
+        query = f"SELECT json_group_array(DISTINCT instance) FROM ({query})"
+        return str(self.shared.database.execute(query, values).fetchone()[0])
 
     def count_instances(self, now: int) -> int:
         """Return how many instances are stuck."""
         query, values = self.select_instances(now)
-        return int(self._database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0])
+        return int(
+            self.shared.database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0]
+        )
 
 
 def measure_rest(started_at: float) -> float:

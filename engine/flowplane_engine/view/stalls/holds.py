@@ -43,7 +43,6 @@ class Holds:
 
     def __init__(self, shared: SharedRows) -> None:
         self._shared = shared
-        self._database = shared.database
         self._since: dict[str, int] = {}
 
     def explain(self, stalls: list[Stall], progress: Progress) -> list[Stall]:
@@ -62,11 +61,11 @@ class Holds:
             return stall
         steps = stall.place.step_list
         types = json.dumps(progress.at_limit)
-        if not self._database.execute(_HAS_LIMITED.format(steps), (types,)).fetchone():
+        if not self._shared.database.execute(_HAS_LIMITED.format(steps), (types,)).fetchone():
             return stall
         condition = held.condition + _IS_NOT_LIMITED
         held = held._replace(condition=condition, values=(*held.values, types))
-        count, since = held.summarize(self._database)
+        count, since = held.summarize(self._shared.database)
         # A job that a worker has just got looks late too, because of its time in the queue.
         if not count or may_have_moved(self._shared, stall.place, progress.now - _MOVING_MS):
             return None
@@ -83,10 +82,10 @@ class Holds:
         holds = list(progress.stopped), progress.paused
         query = _RUNS.format(held.select("instance"))
         values = (*held.values, *map(json.dumps, holds))
-        return any(holds) and not self._database.execute(query, values).fetchone()
+        return any(holds) and not self._shared.database.execute(query, values).fetchone()
 
     def _find_pauses(self) -> Iterator[Stall]:
-        database = self._database
+        database = self._shared.database
         for process_id, since in self._since.items():
             # The view may not have read its deployment yet.
             if database.execute("SELECT 1 FROM definitions WHERE process_id = ?", (process_id,)).fetchone():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 from functools import lru_cache
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -14,6 +15,7 @@ from flowplane_engine.view.stalls.shared_rows import SharedRows, share_query
 from flowplane_engine.view.stalls.stall import MIXED, Reason, Stall, Tokens, find_place
 
 if TYPE_CHECKING:
+    import sqlite3
     from collections.abc import Iterator
 
     from flowplane_engine.view.stalls.stall import Place
@@ -24,15 +26,19 @@ _MAX_GROUPS_AT_ELEMENT: Final = 10
 _MAX_GROUPS: Final = 200
 # A search reads so many new messages. After a flood or a restart, the others wait in the mixed stall.
 _READ_AT_ONCE: Final = 5000
+_READ_IN_STEP: Final = 250
 _UNREAD: Final = -1
 # A family is the errors that begin alike. Two of them may well have two causes, but more suggest a name in the message.
 _MIN_FAMILY_SIZE: Final = 3
-# Each message is read once. The table is temporary, so the file stays as earlier releases know it.
+# Each message is read once. The table is in memory, so the file stays as earlier releases know it.
 _TABLE: Final = """
-CREATE TEMP TABLE IF NOT EXISTS incident_errors (incident INTEGER PRIMARY KEY, error INT, wording INT, family INT)"""
+CREATE TABLE IF NOT EXISTS notes.incident_errors (incident INTEGER PRIMARY KEY, error INT, wording INT, family INT)"""
+_LIST_UNREAD: Final = """
+SELECT json_group_array(key) FROM (
+    SELECT key FROM incidents WHERE ended_at IS NULL AND key NOT IN (SELECT incident FROM incident_errors) LIMIT ?)"""
 _ADD: Final = """
-INSERT INTO incident_errors SELECT key, error_of(message), wording_of(message), family_of(message) FROM incidents
-WHERE ended_at IS NULL AND key NOT IN (SELECT incident FROM incident_errors) LIMIT ?"""
+INSERT OR IGNORE INTO incident_errors SELECT key, error_of(message), wording_of(message), family_of(message)
+FROM incidents WHERE key IN (SELECT value FROM json_each(?))"""
 _HAS_ENDED_ONES: Final = """
 SELECT (SELECT count(*) FROM incident_errors) > 2 * (SELECT count(*) FROM incidents WHERE ended_at IS NULL)"""
 _FORGET: Final = "DELETE FROM incident_errors WHERE incident NOT IN (SELECT key FROM incidents WHERE ended_at IS NULL)"
@@ -66,18 +72,13 @@ class IncidentGroups:
     """Finds a stall for each error at each element. The rarest errors of an element share one."""
 
     def __init__(self, shared: SharedRows) -> None:
-        database = shared.database
-        database.create_function("error_of", 1, lambda message: _identify(message)[0], deterministic=True)
-        database.create_function("wording_of", 1, lambda message: _identify(message)[1], deterministic=True)
-        database.create_function("family_of", 1, lambda message: _identify(message)[2], deterministic=True)
-        database.execute(_TABLE)
-        self._database = database
+        add_error_functions(shared.database)
+        shared.database.execute(_TABLE)
         self._shared = shared
         self._rebuilds = -1
 
     def find(self) -> Iterator[Stall]:
-        """Yield the stalls."""
-        self.read_new_messages()
+        """Yield the stalls. Read the new messages first."""
         by_place = self._read_groups()
         limit = _MAX_GROUPS_AT_ELEMENT
         while limit > 1 and sum(min(len(groups), limit) for groups in by_place.values()) > _MAX_GROUPS:
@@ -85,7 +86,7 @@ class IncidentGroups:
         for (process_id, element_id, kind), groups in by_place.items():
             if not any(group.own_size for group in groups):
                 continue
-            place = find_place(self._database, process_id, element_id)
+            place = find_place(self._shared.database, process_id, element_id)
             read = [group for group in groups if group.error != _UNREAD]
             if len(groups) <= limit:
                 named = read
@@ -100,20 +101,23 @@ class IncidentGroups:
             if any(group.own_size for group in rest):
                 yield _describe_rest(place, kind, rest, _select(place, kind, f"{error} NOT IN", named))
 
-    def read_new_messages(self) -> None:
-        """Note the errors of the incidents that were raised since the last call."""
-        database = self._database
+    def read_new_messages(self) -> Iterator[None]:
+        """Note the errors of the incidents that were raised since the last call. Yields between steps."""
+        database = self._shared.database
         # After a rebuild, a key may belong to another incident.
         if self._rebuilds != count_rebuilds(database):
             database.execute("DELETE FROM incident_errors")
             self._rebuilds = count_rebuilds(database)
         elif database.execute(_HAS_ENDED_ONES).fetchone()[0]:
             database.execute(_FORGET)
-        database.execute(_ADD, (_READ_AT_ONCE,))
+        keys = json.loads(database.execute(_LIST_UNREAD, (_READ_AT_ONCE,)).fetchone()[0])
+        for start in range(0, len(keys), _READ_IN_STEP):
+            yield
+            database.execute(_ADD, (json.dumps(keys[start : start + _READ_IN_STEP]),))
 
     def _read_groups(self) -> dict[tuple[str, str, str], list[_Group]]:
         """Group the errors of all cells, so that each cell gives an incident's stall the same id."""
-        own = self._database.execute(_GROUPS).fetchall()
+        own = self._shared.database.execute(_GROUPS).fetchall()
         rows = [(*row, row[4], row[6]) for row in own]
         if own:
             rows += [(*row, 0, 0) for row in self._shared.read_others(_GROUPS_ELSEWHERE) if row[3] != _UNREAD]
@@ -123,7 +127,7 @@ class IncidentGroups:
         return {place: _merge_families(groups) for place, groups in by_place.items()}
 
     def _describe(self, place: Place, kind: str, group: _Group, tokens: Tokens) -> Stall:
-        (message,) = self._database.execute(
+        (message,) = self._shared.database.execute(
             "SELECT message FROM incidents WHERE key = ?", (group.own_newest,)
         ).fetchone()
         text = strip_frames(message) or "An incident"
@@ -149,6 +153,13 @@ class IncidentGroups:
             tokens,
             str(group.error),
         )
+
+
+def add_error_functions(database: sqlite3.Connection) -> None:
+    """Give a connection the SQL functions that the conditions of these stalls use."""
+    database.create_function("error_of", 1, lambda message: _identify(message)[0], deterministic=True)
+    database.create_function("wording_of", 1, lambda message: _identify(message)[1], deterministic=True)
+    database.create_function("family_of", 1, lambda message: _identify(message)[2], deterministic=True)
 
 
 def _add_cells(error: int, rows: list[Any]) -> _Group:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 import msgspec
 
 from flowplane_engine.support.times import SECOND
+from flowplane_engine.view.history.tables.readers import in_this_thread
 
 if TYPE_CHECKING:
     import sqlite3
@@ -63,11 +64,17 @@ class SharedRows:
     """The rows of shared queries in all cells. With one cell, it only reads the view's file."""
 
     def __init__(self, database: sqlite3.Connection, cells: CellViews | None = None) -> None:
-        self.database = database
+        self._database = database
         self.forget_count = 0
         self._cells = cells
+        # A scan may add to this, so the view's thread iterates over copies.
         self._fetched: dict[tuple[object, ...], _Fetched] = {}
         self._silent_cells: set[int] = set()
+
+    @property
+    def database(self) -> sqlite3.Connection:
+        """The view's file, also during a scan."""
+        return in_this_thread(self._database)
 
     @property
     def has_other_cells(self) -> bool:
@@ -95,7 +102,7 @@ class SharedRows:
 
     def is_pending(self, query: SharedQuery, *subject: str | int) -> bool:
         """Return whether the other cells have not been asked yet for what was just read."""
-        return self.has_other_cells and self._fetched[query, *subject].asked_at is None
+        return self.has_other_cells and self._fetched.get((query, *subject), _Fetched(query)).asked_at is None
 
     def answer(self, requests: list[RowRequest]) -> list[list[Any]]:
         """Return this cell's rows for another cell."""
@@ -107,18 +114,18 @@ class SharedRows:
     def forget_data(self) -> None:
         """Drop the rows that may quote erased data."""
         self.forget_count += 1
-        self._fetched = {key: it for key, it in self._fetched.items() if not it.query.quotes_data}
+        self._fetched = {key: it for key, it in self._fetched.copy().items() if not it.query.quotes_data}
 
     async def fetch_pending(self, now: int) -> bool:
         """Fetch the queries that were read for the first time, and return whether there were any."""
-        pending = [it for it in self._fetched.values() if it.asked_at is None]
+        pending = [it for it in self._fetched.copy().values() if it.asked_at is None]
         await self._fetch(pending, now)
         return bool(pending)
 
     async def renew(self, now: int) -> None:
         """Fetch the queries again that searches still read, and drop the others."""
         due = []
-        for key, fetched in list(self._fetched.items()):
+        for key, fetched in self._fetched.copy().items():
             age = abs(now - (fetched.asked_at or 0))
             if fetched.is_read and age >= fetched.query.kept_ms:
                 due.append(fetched)

@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
+from flowplane_engine.view.history.tables import open_jobs
 from flowplane_engine.view.history.tables.database import open_database
 from flowplane_engine.view.history.tables.list_indexes import add_list_indexes
 from flowplane_engine.view.history.tables.migrations import migrate
@@ -36,6 +37,24 @@ def test_a_fetch_finds_the_ready_jobs_by_priority(source):
 
     assert [it["key"] for it in found] == [jobs[7], jobs[5], jobs[1]]
     assert scenario.read("GET /external-task/count") == {"count": 4}
+
+
+def test_the_jobs_are_indexed_in_steps_between_which_they_change(monkeypatch):
+    monkeypatch.setattr(open_jobs, "_JOBS_AT_ONCE", 2)
+    scenario = ViewScenario(process(start(), service_task("pay")))
+    for _ in range(7):
+        scenario.start()
+    open_jobs.add_some_open_jobs(scenario.database)
+    assert scenario.database.execute("SELECT count(*) FROM open_jobs").fetchone() == (2,)
+    scenario.complete("pay")
+    scenario.take("pay", 2)
+    scenario.start()
+
+    found = scenario.read(
+        f"POST {CANDIDATES_PATH}", topicName="pay", notPaused=[], sorting=[{"sortBy": "createTime", "sortOrder": "asc"}]
+    )
+
+    assert [it["key"] for it in found] == list(scenario.engine.state.ready_jobs["pay"])
 
 
 @pytest.mark.parametrize(("spare_bytes", "count"), [(0, 0), (2**20, 1)])

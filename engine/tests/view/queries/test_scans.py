@@ -1,10 +1,13 @@
 """A query that overruns its turn continues in a second thread, and holds up neither other reads nor the history."""
 
 import asyncio
+import socket
 import threading
 from contextlib import closing
+from functools import partial
 
 import pytest
+from flowplane_engine.support.channel import Channel
 from flowplane_engine.view.dispatch import respond_later
 from flowplane_engine.view.history.tables.database import connect, open_database
 from flowplane_engine.view.queries import scans
@@ -79,6 +82,50 @@ def test_a_short_scan_passes_a_long_one_and_a_pause_waits_for_it(database, monke
     asyncio.run(work_beside_scan())
 
     assert order == ["short", "long", "pause"]
+
+
+def test_many_long_scans_wait_for_their_turns(database):
+    attempts = []
+    are_all_long = threading.Event()
+
+    def read(number, _reader):
+        attempts.append(number)
+        if attempts.count(39) == 2:
+            are_all_long.set()
+        if attempts.count(number) < 3:
+            raise scans.TooBroad
+        are_all_long.wait(60)
+        return number
+
+    async def ask_together():
+        runner = scans.Scans(database)
+        return await asyncio.gather(*(runner.run(partial(read, number), number) for number in range(40)))
+
+    assert asyncio.run(ask_together()) == list(range(40))
+
+
+def test_a_scan_ends_when_its_node_withdraws_the_request(database):
+    has_begun = threading.Event()
+    attempts = []
+
+    def read(reader):
+        attempts.append(reader)
+        if len(attempts) < 3:
+            raise scans.TooBroad
+        has_begun.set()
+        reader.execute(ENDLESS).fetchall()
+
+    async def withdraw():
+        runner = scans.Scans(database)
+        node, view = [await Channel.open(it, lambda _: runner.run(read, seconds=1e9)) for it in socket.socketpair()]
+        async with node, view:
+            asking = asyncio.create_task(node.request(b"search", may_withdraw=True))
+            await asyncio.to_thread(has_begun.wait, 60)
+            asking.cancel()
+            async with asyncio.timeout(60), runner.pausing():
+                return len(attempts)
+
+    assert asyncio.run(withdraw()) == 3
 
 
 def test_an_endless_scan_is_refused(database, monkeypatch):

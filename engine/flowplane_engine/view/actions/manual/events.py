@@ -83,7 +83,7 @@ def _describe_awaited(_request: ManualRequest, parts: list[_Awaited]) -> schemas
     }
 
 
-@route("GET", "awaited-events", part=_read_awaited, merge=_describe_awaited)
+@route("GET", "awaited-events", part=_read_awaited, merge=_describe_awaited, may_scan=True)
 def get_awaited_events(request: ManualRequest, query: schemas.AwaitedQuery) -> schemas.AwaitedEvents:
     """Read which messages and signals are awaited, and which keys nearly match those sent."""
     return _describe_awaited(request, [_read_awaited(request, query)])

@@ -53,10 +53,16 @@ def check_count(count: int) -> None:
 
 
 @CellRoute(route, "/repair-matches", reads_body=True, may_lag=True)
-def _find_matches(request: ViewRequest, _: None) -> list[tuple[int, int]]:
+async def _find_matches(request: ViewRequest, _: None) -> list[tuple[int, int]]:
     """Return the start and the key of each."""
     wanted = read_repair(request).filter
     assert wanted is not None
+    if wanted.stall or wanted.state == "stuck":
+        await request.view.all_stalls.refresh_own(request.now)
+    return await request.scan(lambda scanning: _list_matches(scanning, wanted))
+
+
+def _list_matches(request: ViewRequest, wanted: schemas.InstanceFilter) -> list[tuple[int, int]]:
     listing = select_instances(request, wanted, {wanted.state}, include_callers=wanted.include_callers)
     listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
     return listing.find(request.database, PageQuery(order="asc"), MAX_INSTANCES + 1)
@@ -88,7 +94,10 @@ async def plan_shares(request: ViewRequest, instances: list[int]) -> dict[int, R
 @CellRoute(route, "/repair-plans", reads_body=True, may_lag=True)
 async def _plan_share(request: ViewRequest, chosen: tuple[list[int], bool]) -> RepairShare:
     instances, is_single = chosen
-    action = narrow_action(request, read_repair(request))
+    body = read_repair(request)
+    if body.filter and body.filter.stall:
+        await request.view.all_stalls.refresh_own(request.now)
+    action = narrow_action(request, body)
     if isinstance(action, VariableAction) and is_single:
         await refuse_stale_change(request, action, instances[0])
     return make_share(request, action, instances)

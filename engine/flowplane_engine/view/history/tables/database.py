@@ -112,6 +112,7 @@ CREATE TABLE IF NOT EXISTS tree_sizes (root INTEGER PRIMARY KEY, size INT, has_c
 CREATE TABLE IF NOT EXISTS losses (day INT, kind TEXT, cause TEXT, count INT, last_at INT,
     PRIMARY KEY (day, kind, cause)) WITHOUT ROWID;
 CREATE TEMP TABLE omitted_elements (key INTEGER PRIMARY KEY, ended_at INT);
+ATTACH ':memory:' AS notes;
 """
 
 
@@ -123,17 +124,11 @@ def connect(file: Path | str) -> sqlite3.Connection:
     """Return a connection with the view's settings and SQL functions. `open_database` also creates the tables."""
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
-    return _add_functions(database)
+    return add_functions(database)
 
 
-def connect_reader(file: str) -> sqlite3.Connection:
-    """Return a further connection that can only read. It lacks the temporary tables of the view's own."""
-    database = sqlite3.connect(f"{Path(file).as_uri()}?mode=ro", isolation_level=None, uri=True)
-    database.execute("PRAGMA temp_store = MEMORY")
-    return _add_functions(database)
-
-
-def _add_functions(database: sqlite3.Connection) -> sqlite3.Connection:
+def add_functions(database: sqlite3.Connection) -> sqlite3.Connection:
+    """Give a connection the SQL functions that queries of the history use, and return it."""
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
     database.create_function("compact_json", 1, compact_json, deterministic=True)
     database.create_function("hash_key", -1, hash_key, deterministic=True)

@@ -12,7 +12,12 @@ from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
 from flowplane_engine.view.history.tables.database import transaction
-from flowplane_engine.view.history.tables.open_jobs import BYTES_PER_JOB, FILLING, keeps_open_jobs
+from flowplane_engine.view.history.tables.open_jobs import (
+    BYTES_PER_JOB,
+    add_some_open_jobs,
+    has_all_open_jobs,
+    keeps_open_jobs,
+)
 from flowplane_engine.view.queries.camunda7.filters import (
     COMMON,
     EXACT_CASE,
@@ -40,6 +45,8 @@ from flowplane_engine.view.queries.searches.places import in_element, of_definit
 from flowplane_engine.view.queries.searches.resource import column
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.protocol.types import Json
 
 # Camunda 7 keeps the pause after a failure as a lock.
@@ -159,17 +166,21 @@ _CANDIDATES: Final = Listing(
 )
 
 
-def _fill_open_jobs(request: ViewRequest) -> None:
+def _fill_open_jobs(request: ViewRequest) -> Iterator[None]:
     database = request.database
-    if keeps_open_jobs(database):
-        return
-    (count,) = database.execute("SELECT count(*) FROM waits WHERE kind = 'job'").fetchone()
+    while not has_all_open_jobs(database):
+        if not keeps_open_jobs(database):
+            _check_room(request)
+        with transaction(database):
+            add_some_open_jobs(database)
+        yield
+
+
+def _check_room(request: ViewRequest) -> None:
+    (count,) = request.database.execute("SELECT count(*) FROM waits WHERE kind = 'job'").fetchone()
     if count * BYTES_PER_JOB > request.view.follower.progress.spare_bytes:
         detail = "The disk has no room to index the external tasks. Free some space, or fetch without filter and order."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
-    with transaction(database):
-        for statement in FILLING:
-            database.execute(statement)
 
 
 route = make_router(prepare=_fill_open_jobs)
