@@ -91,7 +91,8 @@ class TemporaryNode:
         while True:
             partition.follow_clock()
             await partition.wait_for_disk()
-            if (due := partition.engine.next_due()) is None or due > now:
+            due = partition.engine.next_due()
+            if (due is None or due > now) and not partition.engine.state.pages.paced_timers:
                 return
             await asyncio.sleep(_POLL_SECONDS)
 

@@ -10,12 +10,14 @@ from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.errors import Overloaded
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions import view_lag
+from flowplane_engine.node.partitions.backpressure import Backpressure
 from flowplane_engine.node.view_host import start_throttle
 from flowplane_engine.node.view_host.start_throttle import StartThrottle, find_deciding_lag
 from flowplane_engine.protocol.roles import Fitness, ViewReport
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.log.stream import Log
+from tests.core.scenario import Scenario
 from tests.languages.bpmn import build as b
 from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT, NodeProcess
@@ -32,6 +34,8 @@ def knowing(*views):
     return SimpleNamespace(
         layout=SimpleNamespace(node_id=0),
         cells=OtherCells(Layout()),
+        list_states=list,
+        backpressure=Backpressure(list, OtherCells(Layout())),
         members=[Member(number, "", 0, view_lag=lag) for number, (_, lag) in enumerate(views)],
         view_report=views[0][0],
         list_peer_views=lambda: {number: report for number, (report, _) in enumerate(views) if number},
@@ -83,10 +87,34 @@ def test_decisions_and_polls_wait_until_the_view_has_caught_up(name):
         throttle = StartThrottle(knowing((ACTIVE, 0)))
         throttle.find_lag_seconds = lambda: lags.pop(0) if lags else 0
         handlers = throttle.wrap(defaultdict(lambda: lambda it: anext(answer(it)), ActivateJobs=answer))
-        result = handlers[name](None)
+        result = handlers[name](gateway.ActivateJobsRequest())
         return await (anext(result) if name == "ActivateJobs" else result)
 
     assert asyncio.run(call()) == []
+
+
+def test_a_message_is_published_at_once_and_only_its_response_waits():
+    lags = [2.0, 0.5]
+    throttle = StartThrottle(knowing((ACTIVE, 0)))
+    throttle.find_lag_seconds = lambda: lags.pop(0) if lags else 0
+    publish = throttle.wrap(defaultdict(lambda: lambda _: asyncio.sleep(0, lags.copy())))["PublishMessage"]
+
+    unread_at_publication = asyncio.run(publish(gateway.PublishMessageRequest()))
+
+    assert (unread_at_publication, lags) == ([2.0, 0.5], [])
+
+
+def test_jobs_with_a_deadline_do_not_wait():
+    deadline = [b.boundary("late", "pay", b.timer("PT1M")), b.end()]
+    scenario = Scenario(b.process(b.start(), b.service_task("pay"), b.service_task("ship"), deadline))
+    scenario.start()
+    scenario.start()
+    scenario.complete("pay")
+    backpressure = Backpressure(lambda: [scenario.engine.state], OtherCells(Layout()))
+
+    backpressure.is_on = lambda: True
+
+    assert [backpressure.holds_jobs(it) for it in ("pay", "ship")] == [False, True]
 
 
 def test_a_view_that_does_not_advance_holds_up_nothing(monkeypatch, tmp_path):

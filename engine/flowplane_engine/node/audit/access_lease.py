@@ -30,7 +30,8 @@ LEASE_SECONDS: Final = 2.0
 # A busy node renews this early, so that no client waits.
 _RENEW_SECONDS: Final = 0.5
 _RETRY_SECONDS: Final = 0.05
-_MAX_WAIT_SECONDS: Final = 3.0
+# While enough nodes are alive, a late answer only means that one of them is busy. So requests wait for a prompt one.
+_MAX_WAIT_SECONDS: Final = 30.0
 # A process that has not run for this long was paused, and its whole cell may have been.
 _PAUSE_SECONDS: Final = IDLE_TICK_SECONDS + 2
 # A cell that returns waits this long for another. After that it serves alone, as it does when the others fail.
@@ -61,15 +62,17 @@ class AccessLease:
         # From a start or a pause until it has heard what happened meanwhile.
         self._is_returning = True
         self._awaits_cells_until = math.inf
+        node.first_replica.partition.time_sharing.awaited_exchanges.append(self._is_renewing)
 
     def find_wait(self) -> asyncio.Task[None] | None:
         """Return what the requests that arrive now must wait for, or None. Without a majority, they are refused."""
         age = monotonic() - self._renewed_at
         self.is_valid = age < LEASE_SECONDS
-        if age < _RENEW_SECONDS or len(self._node.list_log_peers()) < self._needed_peers:
+        if age < _RENEW_SECONDS or not self._has_majority():
             return None
-        if self._renewal is None or self._renewal.done():
+        if not self._is_renewing():
             self._renewal = asyncio.create_task(self._renew())
+            self._renewal.add_done_callback(partial(self._admit_waiting, self._renewed_at))
         return None if self.is_valid else self._renewal
 
     def answer(self, fingerprint: bytes) -> bytes:
@@ -90,6 +93,16 @@ class AccessLease:
             if self._renewal is not None:
                 self._renewal.cancel()
 
+    def _has_majority(self) -> bool:
+        return len(self._node.list_log_peers()) >= self._needed_peers
+
+    def _is_renewing(self) -> bool:
+        return self._renewal is not None and not self._renewal.done()
+
+    def _admit_waiting(self, renewed_before: float, _: asyncio.Task[None]) -> None:
+        """This runs just before the requests that have waited. A later one may have found the lease expired again."""
+        self.is_valid = self._renewed_at > renewed_before
+
     def _notice_pause(self) -> None:
         now = monotonic()
         if now - self._ran_at > _PAUSE_SECONDS:
@@ -99,12 +112,11 @@ class AccessLease:
 
     async def _renew(self) -> None:
         deadline = monotonic() + _MAX_WAIT_SECONDS
-        while (asked_at := monotonic()) < deadline:
+        while (asked_at := monotonic()) < deadline and self._has_majority():
             self._notice_pause()
             if await self._catch_up() and monotonic() - asked_at < LEASE_SECONDS:
                 self._renewed_at = asked_at
                 self._is_returning = False
-                self.is_valid = True
                 return
             await asyncio.sleep(_RETRY_SECONDS)
 

@@ -165,12 +165,12 @@ async def _delete_definition(request: Camunda7Request) -> None:
 @route("POST", "/decision-definition/key/{name}/evaluate", scopes=(Scope.WRITE_INSTANCES,))
 async def _evaluate_latest(request: Camunda7Request) -> bytes:
     variables = to_stored(request.read(_DecisionBody).variables)
-    await request.call("YieldToView", None)
+    await request.call("YieldToView", ())
     return await request.cluster.run(0, Evaluate(request.names[0], 0), variables)
 
 
 @route("POST", "/decision-definition/{id}/evaluate", scopes=(Scope.WRITE_INSTANCES,))
 async def _evaluate_version(request: Camunda7Request) -> bytes:
     variables = to_stored(request.read(_DecisionBody).variables)
-    await request.call("YieldToView", None)
+    await request.call("YieldToView", ())
     return await request.cluster.run(0, Evaluate("", request.key), variables)

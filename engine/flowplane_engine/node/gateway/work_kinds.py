@@ -33,7 +33,7 @@ _CLASSIFIERS: Final[dict[str, Callable[[Partition, Any], Hashable]]] = {
     "CreateProcessInstanceWithResult": lambda _, request: _classify_creation(request.request),
     "CompleteJob": lambda partition, request: classify_job(partition, request.jobKey),
     "CompleteUserTask": lambda partition, request: classify_job(partition, request.key),
-    # Decision tables are checked in another thread, so their calls seem cheap.
+    # Decision tables are checked apart, so their calls seem cheap.
     "DeployResource": lambda _, request: any(it.name.endswith(".dmn") for it in request.resources),
     "EvaluateDecision": lambda _, request: hash((request.decisionId, request.decisionKey)),
     "PublishMessage": lambda _, request: hash(request.name),

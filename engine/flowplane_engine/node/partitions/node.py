@@ -17,6 +17,7 @@ from flowplane_engine.node.cells.other_cells import OtherCells
 from flowplane_engine.node.cells.remote_jobs import RemoteJobs
 from flowplane_engine.node.cells.reports import Member
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.partitions.backpressure import Backpressure
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.freeze_switch import FreezeSwitch
 from flowplane_engine.node.partitions.growth import PartitionGrowth
@@ -119,19 +120,26 @@ class Node(ABC):
             lambda: [(replica.log, replica.snapshotting.viewed_position) for replica in self.replicas.values()],
             capacity.disk,
         )
+        self.backpressure = Backpressure(self.list_states, self.cells)
+        self.ready_jobs.waiters.holds_jobs = self.backpressure.holds_jobs
         capacity.measure_largest = self._measure_largest
         self._folder = folder
         self._was_ready = False
         self._is_stopping = False
         time_sharing = self.first_replica.partition.time_sharing
-        time_sharing.has_unwritten = lambda: any(it.partition.has_unwritten for it in replicas.values())
+        time_sharing.awaited_exchanges.append(lambda: any(it.partition.has_unwritten for it in replicas.values()))
         for replica in replicas.values():
             replica.partition.host = self
+            replica.partition.jobs.own.holds_jobs = self.backpressure.holds_jobs
             replica.partition.time_sharing = time_sharing
 
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""
         return [replica.state for replica in self.replicas.values() if replica.id != without]
+
+    def is_history_behind(self) -> bool:
+        """See `Host`."""
+        return self.backpressure.is_on()
 
     def list_peer_defects(self) -> dict[int, Defect]:
         """Return the defects that the other nodes report of the partitions that they lead."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 TURN_SECONDS: Final = 0.02
 # Work counts as cheap up to this share of the last full turn.
 _CHEAP_SHARE: Final = 0.2
-# The pause after a full turn, as a share of that turn. It is repeated while responses wait for an append.
+# The pause after a full turn, as a share of that turn. It is repeated while clients wait for a round trip.
 _PAUSE_SHARE: Final = 0.1
 _MAX_PAUSES: Final = 5
 # A longer time rather says that the machine has stood still.
@@ -52,12 +52,12 @@ class TimeSharing:
     """Admits work. What is admitted counts as running until the next admission, or until the turn ends.
 
     Attributes:
-        has_unwritten: tells whether any partition has results that are not on disk yet.
+        awaited_exchanges: each tells whether clients wait for a round trip, such as an append.
     """
 
     def __init__(self, max_bytes: int) -> None:
         """`max_bytes` bounds the requests that wait."""
-        self.has_unwritten: Callable[[], bool] = lambda: False
+        self.awaited_exchanges: list[Callable[[], bool]] = []
         self._max_bytes = max_bytes
         self._waiting_bytes = 0
         self._queues: dict[Hashable, _Queue] = {}
@@ -187,7 +187,7 @@ class TimeSharing:
             self._wake_waiters()
 
     def _end_pause(self, seconds: float, count: int = 1) -> None:
-        if count < _MAX_PAUSES and self.has_unwritten():
+        if count < _MAX_PAUSES and any(is_awaited() for is_awaited in self.awaited_exchanges):
             self._pause = asyncio.get_running_loop().call_later(seconds, self._end_pause, seconds, count + 1)
             return
         self._pause = None

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import deque
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
+
+from flowplane_engine.node.partitions.backpressure import MAX_YIELD_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -21,6 +24,7 @@ T = TypeVar("T")
 
 # Clients refuse a response above 4 MB. The rest is for what surrounds the jobs.
 MAX_RESPONSE_BYTES = 4 * 1024 * 1024 - 64 * 1024
+_OFFER_SECONDS = 0.05
 
 
 @dataclass(slots=True)
@@ -75,6 +79,7 @@ class Waiter:
         pending_jobs, pending_bytes: what is handed out or being fetched, and not yet with the worker.
         promised: the partition of this node that serves it next.
         group: during a poll, the waiters for all of its job types. They enter and leave their queues together.
+        should_yield: for a stream, tells whether its jobs should wait for the view.
     """
 
     def __init__(
@@ -85,6 +90,9 @@ class Waiter:
         self.pace = pace
         self.is_stream = watch is not None
         self.group: tuple[Waiter, ...] = ()
+        self.should_yield: Callable[[], bool] | None = None
+        self._yields_until = 0.0
+        self._next_offer: asyncio.TimerHandle | None = None
         self.is_closed = False
         self.is_expired = False
         self.promised: JobSource | None = None
@@ -101,6 +109,8 @@ class Waiter:
 
     def count_free_slots(self, waited_seconds: float) -> int:
         """Count the jobs that the worker can be given from a queue whose first job has waited this long."""
+        if self.should_yield is not None and self.should_yield() and self._yield_to_view():
+            return 0
         if self.watch is None:
             limit = self.request.limit
         else:
@@ -113,6 +123,18 @@ class Waiter:
             return free_slots
         return self.pace.limit(free_slots, waited_seconds)
 
+    def _yield_to_view(self) -> bool:
+        """Return whether a stream goes on waiting. If so, it is offered jobs again soon."""
+        assert self.watch is not None
+        now = time.monotonic()
+        self._yields_until = self._yields_until or now + MAX_YIELD_SECONDS
+        if now >= self._yields_until:
+            return False
+        if self._next_offer is not None:
+            self._next_offer.cancel()
+        self._next_offer = asyncio.get_running_loop().call_later(_OFFER_SECONDS, self.watch.on_free_slots)
+        return True
+
     def can_fit(self, size: int) -> bool:
         """Return whether the response can take a job. Each job of a stream is a response of its own."""
         return self.is_stream or self.pending_bytes + size <= MAX_RESPONSE_BYTES
@@ -122,6 +144,7 @@ class Waiter:
         self.pending_jobs += 1
         self.pending_bytes += job.size
         if self.watch is not None:
+            self._yields_until = 0.0
             self.watch.note_sent(job.key, job.deadline, remote)
         if self.pace is not None:
             self.pace.unfinished[job.key] = remote or job.deadline
@@ -146,11 +169,16 @@ class Waiter:
 
 
 class Waiters:
-    """The waiting workers of each job type, in the order in which they came."""
+    """The waiting workers of each job type, in the order in which they came.
+
+    Attributes:
+        holds_jobs: tells whether the streams of a type should wait for the view.
+    """
 
     def __init__(self, offer: Callable[[str], None]) -> None:
         """`offer` is called when a worker of a type can take more jobs."""
         self.by_type: dict[str, dict[Waiter, None]] = {}
+        self.holds_jobs: Callable[[str], bool] = lambda _: False
         self._offer = offer
 
     def list_all(self) -> list[Waiter]:
@@ -186,6 +214,7 @@ class Waiters:
         """Yield jobs as they appear, until the iterator is closed. The job in hand and later ones are released."""
         assert waiter.watch is not None
         waiter.watch.on_free_slots = partial(self._offer, waiter.request.type)
+        waiter.should_yield = partial(self.holds_jobs, waiter.request.type)
         try:
             self.add(waiter)
             while True:

@@ -13,13 +13,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.errors import Overloaded
+from flowplane_engine.node.partitions.backpressure import MAX_YIELD_SECONDS
 from flowplane_engine.node.partitions.view_lag import HARMLESS_LAG
 from flowplane_engine.node.view_host.history_lag import STUCK_SECONDS
 from flowplane_engine.node.view_host.start_pace import StartPace
 from flowplane_engine.protocol.roles import Fitness
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterator
 
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
@@ -37,7 +38,6 @@ _MAX_WAIT_SECONDS: Final = 5.0
 _MAX_PACED_SECONDS: Final = 8.0
 # From this lag on, slower starts are not enough. Other work then waits a little too, but is never refused.
 _YIELDING_SECONDS: Final = 1.5
-_MAX_YIELD_SECONDS: Final = 3.0
 # At most half of a connection's calls wait, so that it can still complete jobs. A large request takes several places.
 _MAX_WAITING: Final = 500
 _PLACE_BYTES: Final = 32 * 1024
@@ -76,6 +76,7 @@ class StartThrottle:
         self._next_check_at = 0.0
         self._next_start_at = 0.0
         self._waiting = 0
+        node.backpressure.is_on = lambda: self._pace.measure_excess() > _YIELDING_SECONDS
         node.cells.share(_LAG_FACT, lambda: b"%.2f" % find_deciding_lag(node))
         node.cells.share(_SECONDS_FACT, lambda: b"%.2f" % self.find_lag_seconds())
 
@@ -95,24 +96,31 @@ class StartThrottle:
             **{name: partial(self._call, handlers[name], rule) for name, rule in rules.items()},
             "EvaluateDecision": partial(self._call_after_view, handlers["EvaluateDecision"]),
             "ActivateJobs": partial(self._poll, handlers["ActivateJobs"]),
-            "YieldToView": self._yield_to_view,
+            "YieldToView": partial(self._yield_to_view, None),
         }
 
-    async def _yield_to_view(self, request: Any) -> None:
-        if self._pace.measure_excess() <= _YIELDING_SECONDS or self._waiting >= _MAX_WAITING:
+    async def _yield_to_view(self, request: Any, job_types: Collection[str] = ()) -> None:
+        should_yield = self._node.backpressure.holds_jobs
+        if not should_yield(*job_types) or self._waiting >= _MAX_WAITING:
             return
-        deadline = time.monotonic() + _MAX_YIELD_SECONDS
+        deadline = time.monotonic() + MAX_YIELD_SECONDS
         with self._taking_places(request):
-            while self._pace.measure_excess() > _YIELDING_SECONDS and time.monotonic() < deadline:
+            while should_yield(*job_types) and time.monotonic() < deadline:
                 await asyncio.sleep(_CHECK_SECONDS)
 
     async def _call_after_view(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
         await self._yield_to_view(request)
         return await handler(request)
 
+    async def _respond_after_view(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
+        """Only the response waits, because a message or signal that waited could miss a deadline."""
+        response = await handler(request)
+        await self._yield_to_view(request)
+        return response
+
     async def _poll(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
         """The wait comes before the activation, so that it takes nothing from a job's timeout."""
-        await self._yield_to_view(request)
+        await self._yield_to_view(request, (request.type,))
         async with aclosing(handler(request)) as responses:
             async for response in responses:
                 yield response
@@ -131,7 +139,7 @@ class StartThrottle:
         self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any
     ) -> Awaitable[Any]:
         if not starts(request):
-            return self._call_after_view(handler, request)
+            return self._respond_after_view(handler, request)
         if (now := time.monotonic()) >= self._next_check_at:
             self._lag = max(find_deciding_lag(self._node), _find_remote_lag(self._node, _LAG_FACT))
             self._next_check_at = now + _CHECK_SECONDS

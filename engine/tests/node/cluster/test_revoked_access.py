@@ -18,6 +18,20 @@ from tests.node.rest.client import Rest, result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import create_key, wait_for_status
 
+# Once a file exists, the nodes answer no renewal for 9 s, as during a burst on an overloaded machine.
+BUSY = """
+import asyncio, os, time
+from flowplane_engine.__main__ import main
+from flowplane_engine.node.audit.access_sharing import AccessSharing
+hear = AccessSharing._hear
+async def hear_late(sharing, content):
+    while os.path.exists({0!r}) and time.time() < os.path.getmtime({0!r}) + 9:
+        await asyncio.sleep(0.1)
+    return await hear(sharing, content)
+AccessSharing._hear = hear_late
+main()
+"""
+
 pytestmark = pytest.mark.faults
 
 
@@ -136,6 +150,14 @@ def test_requests_wait_for_an_expired_lease_while_a_node_is_down(cluster, issuer
 
     assert node.gateway.Topology(pb.TopologyRequest(), metadata=headers).partitionsCount == 1
     assert ask(cluster.nodes[1], headers) == 200
+
+
+def test_a_request_waits_for_nodes_that_are_alive_but_busy(tmp_path, issuer, options):
+    with Cluster(tmp_path, *options, partitions=1, program=("-c", BUSY.format(str(tmp_path / "busy")))) as cluster:
+        (tmp_path / "busy").touch()
+        time.sleep(LEASE_SECONDS)
+
+        assert ask(cluster.nodes[0], bearer(issuer, "c/1")) == 200
 
 
 def test_a_cell_that_returns_asks_another(tmp_path, issuer, options):

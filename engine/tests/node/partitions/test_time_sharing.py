@@ -94,7 +94,7 @@ def test_a_kind_that_fills_the_queues_is_refused_and_others_are_not():
 @pytest.mark.parametrize(("append_seconds", "done"), [(0.07, 1), (60, 3)])
 def test_costly_work_waits_for_an_append_but_not_for_ever(append_seconds, done):
     machine = Machine()
-    machine.sharing.has_unwritten = lambda: machine.now < 0.2 + append_seconds
+    machine.sharing.awaited_exchanges.append(lambda: machine.now < 0.2 + append_seconds)
 
     async def scenario():
         burst = asyncio.gather(*(machine.work("costly", 0.2) for _ in range(3)))

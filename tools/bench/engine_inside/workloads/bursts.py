@@ -22,16 +22,12 @@ _ITEMS = list(range(sized(50, tiny=2)))
 _PROCESSES = [f"rated{number}" for number in range(_BURST)]
 _PAUSE_SECONDS = 0.02
 _RATE_ITEMS = models.rule_task("rate", models.for_each_item("items"))
-_TIMER = (
-    "<intermediateCatchEvent><timerEventDefinition><timeDate>=date and time(due)</timeDate></timerEventDefinition>"
-    "</intermediateCatchEvent>"
-)
 _FILES = {
     # No index helps with cells that read a variable, so the table stays costly.
     "rate.dmn": models.decision_table("rate", ["item"], [[f"base + {number}"] for number in range(500)]),
     "rated.bpmn": models.process("rated", _RATE_ITEMS),
     **{f"{name}.bpmn": models.process(name, _RATE_ITEMS) for name in _PROCESSES},
-    "timed.bpmn": models.process("timed", _TIMER, _RATE_ITEMS),
+    "timed.bpmn": models.process("timed", models.TIMER, _RATE_ITEMS),
     "joined.bpmn": models.process("joined", models.script_task("count(for it in wanted return lines[sku = it][1])")),
 }
 

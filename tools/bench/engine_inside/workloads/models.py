@@ -8,6 +8,12 @@ from itertools import pairwise
 from typing import Any
 from xml.sax.saxutils import escape, quoteattr
 
+# It waits until the time in the variable `due`.
+TIMER = (
+    "<intermediateCatchEvent><timerEventDefinition><timeDate>=date and time(due)</timeDate></timerEventDefinition>"
+    "</intermediateCatchEvent>"
+)
+
 
 def sequence(prefix: str, *steps: str) -> str:
     """Connect steps between a start event and an end event."""

@@ -6,6 +6,7 @@ import asyncio
 import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from statistics import mean
 from typing import Any, NamedTuple
@@ -13,6 +14,7 @@ from typing import Any, NamedTuple
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.workloads.bench import Bench
 from tools.bench.engine_inside.workloads.models import (
+    TIMER,
     call,
     decision_table,
     for_each_item,
@@ -58,11 +60,25 @@ async def measure_saturation(bench: Bench) -> AsyncIterator[Figure]:
             await targets[0].settle()
             result = await _saturate(targets[0], work)
             yield Figure(f"the longest read while {name}", result.longest_read, 2, "s", f"{result.rate:,.0f} a second")
+        yield await _watch_timers(targets[0])
+
+
+async def _watch_timers(target: Target) -> Figure:
+    due = datetime.now(UTC) + timedelta(seconds=_SECONDS)
+    await for_each(partial(target.start, "timed"), [_ORDER | {"due": due.isoformat()}] * _BACKLOG)
+    await asyncio.sleep((due - datetime.now(UTC)).total_seconds())
+    result = await _saturate(target, lambda _: asyncio.sleep(1, result=True))
+    return Figure("the longest read while timers fire", result.longest_read, 2, "s", f"{_BACKLOG:,} at once")
 
 
 async def _prepare(target: Target) -> None:
     calls = call("part", for_each_item("[1, 2, 3, 4, 5]"))
-    models = {"part": [script_task("1 + 1")], "busy": [calls], "queued": [service_task("first"), calls]}
+    models = {
+        "part": [script_task("1 + 1")],
+        "busy": [calls],
+        "queued": [service_task("first"), calls],
+        "timed": [TIMER, calls],
+    }
     await target.deploy({f"{name}.bpmn": process(name, *steps) for name, steps in models.items()})
     await target.deploy({"rate.dmn": decision_table("rate", ["weight"], [["1"]])})
     for pid in (target.leader.list_processes()[0], *target.leader.list_view()):

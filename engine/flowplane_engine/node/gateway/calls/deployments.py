@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from itertools import chain
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.commands.deployments import CheckedFiles, check_decisions, kind_of, list_checked
 from flowplane_engine.core.records.requests import AddForm
@@ -21,6 +21,10 @@ if TYPE_CHECKING:
     from flowplane_engine.core.engine import Deployed
     from flowplane_engine.languages.dmn.model import Decision
     from flowplane_engine.node.partitions.partition import Partition
+
+# Beside a thread that computes, each of the node's system calls waits for the interpreter's lock. That delays other
+# callers more than one turn for a file of this size does.
+_MAX_BYTES_IN_TURN: Final = 512 * 1024
 
 
 class DeploymentCalls:
@@ -76,11 +80,14 @@ class DeploymentCalls:
         )
 
     async def _check_tables(self, files: Sequence[tuple[str, bytes]], choice: DialectChoice) -> CheckedFiles:
-        """Use a thread, because a node that is silent for over a second loses its partitions."""
+        """Check large files in a thread, because they would hold up all other calls for a second or more."""
         known = list_checked(self._partition.engine.state, choice)
         tables = [(name, xml) for name, xml in files if b"decisionTable>" in xml and xml not in known]
         if not tables:
             return {}
+        if sum(len(xml) for _, xml in tables) <= _MAX_BYTES_IN_TURN:
+            await self._partition.take_turn("check of tables")
+            return check_decisions(tables, choice)
         async with self._checking:
             return await asyncio.to_thread(check_decisions, tables, choice)
 
