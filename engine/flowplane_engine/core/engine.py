@@ -34,6 +34,8 @@ from flowplane_engine.core.commands.modification import (
     find_element_instance,
 )
 from flowplane_engine.core.commands.recovery import renumber_requests, take_back_lost_settings
+from flowplane_engine.core.commands.suspensions import Suspensions
+from flowplane_engine.core.commands.timer_moves import TimerMove, move_timers
 from flowplane_engine.core.commands.variable_changes import note_change
 from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
 from flowplane_engine.core.execution.execution import Execution
@@ -75,6 +77,7 @@ from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits.catching import EventCatcher
 from flowplane_engine.core.waits.conditions import Conditions
+from flowplane_engine.core.waits.kept_arrivals import take_room_report
 from flowplane_engine.core.waits.messages import Correlation, MessageBroker
 from flowplane_engine.core.waits.timers import find_waiting_timer
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
@@ -137,6 +140,7 @@ class Engine:
         self._job_limits = JobLimits(self._tokens)
         self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc, self._job_limits)
         self._modifier = Modifier(self._tokens)
+        self._suspensions = Suspensions(self._tokens, self._catcher)
         self._migrator = Migrator(self._tokens, self._catcher, self._execution)
         self._deferred = DeferredRequests(self._tokens, self._fulfil)
         self._due_items = DueItems(
@@ -338,6 +342,8 @@ class Engine:
                 self._messages.subscribe(request)
             case requests.Unsubscribe():
                 self._messages.unsubscribe(request.key, request.name, request.correlation_key)
+            case requests.MarkFull():
+                take_room_report(self._tokens, request)
             case requests.FailSubscription():
                 fail_subscription(self._tokens, request.key)
             case requests.DeliverMessage():
@@ -365,7 +371,7 @@ class Engine:
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
                 self._catcher.retention.take_question(sender)
             case requests.TellOldest():
-                self._catcher.retention.take_answer(sender, request.time)
+                self._catcher.retention.take_answer(sender, request)
             case requests.AskLoans():
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
                 if request.deleted_keys:
@@ -559,6 +565,7 @@ class Engine:
         """Cancel a process instance and everything in it."""
         instance = self._find_process_instance(key)
         check_can_end(instance)
+        self._suspensions.discard(instance)
         self._tokens.terminate(instance)
         self._execution.run()
 
@@ -568,11 +575,24 @@ class Engine:
         may_go_on = start_slice(self._tokens)
         while keys and may_go_on():
             if instance := self.state.find_instance(keys.pop()):
+                self._suspensions.discard(instance)
                 # A second cancellation skips the listeners: those without a worker must not keep a cluster full.
                 self._tokens.terminate(instance, skips_listeners=instance.is_cancelled)
                 self._execution.run()
                 count += 1
         return count
+
+    def suspend_instance(self, key: int) -> bool:
+        """Let the whole tree of a process instance stand still. Return False if it is suspended already."""
+        has_changed = self._suspensions.suspend(self._find_process_instance(key).root)
+        self._execution.run()
+        return has_changed
+
+    def resume_instance(self, key: int) -> bool:
+        """Let the tree of a process instance continue. Return False if it is not suspended."""
+        has_changed = self._suspensions.resume(self._find_process_instance(key).root)
+        self._execution.run()
+        return has_changed
 
     def modify_instance(self, key: int, modification: Modification) -> None:
         """Activate some elements of a running instance and terminate others."""
@@ -616,6 +636,11 @@ class Engine:
     def fire_timer(self, key: int) -> None:
         """Fire an instance's timer before it is due. A cycle continues with the occurrence after this one."""
         self._catcher.fire_timer(find_waiting_timer(self.state, key))
+        self._execution.run()
+
+    def move_timers(self, move: TimerMove) -> None:
+        """Give some timers of one process instance another due time."""
+        move_timers(self._tokens, self._catcher.turns, move)
         self._execution.run()
 
     def release_timer(self, key: int) -> None:
@@ -712,6 +737,10 @@ class Engine:
     def release_job(self, key: int) -> None:
         """Release an activated job that was not delivered to its worker."""
         self._jobs.release(key)
+
+    def end_backoffs(self, keys: Sequence[int]) -> None:
+        """Let failed jobs run again now. They keep their retries."""
+        self._jobs.end_backoffs(keys)
 
     def update_job_retries(self, key: int, retries: int, lease: str = ANY_LEASE) -> None:
         """Set a job's remaining retries."""

@@ -176,7 +176,7 @@ def indexes(state):
         "ids": {name: message.key for name, message in state.messages.by_id.items()},
         "starts": {name: sorted(starts) for name, starts in state.message_starts.items() if starts},
         "sizes": {key: instance.tree_size for key, instance in state.instances.items()},
-        "held": (state.paused, state.stopped),
+        "held": (state.paused, state.stopped, state.suspended),
         "unreceived": (state.messages.unreceived_bytes, dict(state.messages.unreceived_by_name)),
         "locked": state.locked_keys,
     }

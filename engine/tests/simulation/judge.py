@@ -116,7 +116,7 @@ def _find_excess(run):
             yield f"{active} jobs were active at {now:.3f}, despite {limits}."
         limits = _list_possible_limits(run, now - 1 - TIE_SECONDS, now + TIE_SECONDS)
         started = sum(it.began_at > now - 1 + TIE_SECONDS for it in earlier)
-        if None not in limits and started > max(limit.per_second or inf for limit in limits):
+        if None not in limits and started > max(limit.per_period or inf for limit in limits):
             yield f"{started} jobs were activated in the second before {now:.3f}, despite {limits}."
 
 

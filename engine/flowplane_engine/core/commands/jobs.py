@@ -21,7 +21,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tables.instances import Job, check_not_suspended
 from flowplane_engine.core.tasks.listeners import complete_listener
 from flowplane_engine.core.tasks.task_listeners import begin_change, check_unchanging, complete_task_listener
 from flowplane_engine.languages.bpmn.graph import EventType
@@ -196,6 +196,15 @@ class Jobs:
         if isinstance(job, Job) and job.is_active:
             self._tokens.emit(JobReleased(key))
 
+    def end_backoffs(self, keys: Sequence[int]) -> None:
+        """Let the jobs run now that still wait after a failure. Raises `CommandRejected` if none does."""
+        jobs = map(self._state.find_wait, dict.fromkeys(keys))
+        waiting = [job for job in jobs if isinstance(job, Job) and job.due and not job.is_active]
+        if not waiting:
+            raise CommandRejected(RejectionCode.NOT_FOUND, "It no longer has a job that waits for its next attempt.")
+        for job in waiting:
+            self._tokens.emit(JobReleased(job.key))
+
     def update_timeout(self, key: int, timeout_ms: int) -> None:
         """Set a new deadline, counted from now."""
         job = self._find(key)
@@ -220,6 +229,8 @@ class Jobs:
     def _find_workable(self, key: int) -> Job:
         """Return a job that a worker may report on."""
         job = self._find(key)
+        if self._state.suspended:
+            check_not_suspended(job.owner)
         if job.owner.rare_fields and not job.kind:
             check_unchanging(job)
         if job.is_blocked:

@@ -33,7 +33,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
-from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tables.instances import Job, check_not_suspended
 from flowplane_engine.core.tasks.listeners import create_job
 from flowplane_engine.core.variables.output_collections import list_results, plan_replacement
 from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
@@ -206,6 +206,7 @@ class AdHocSubprocesses:
             CommandRejected: one of them cannot be activated.
         """
         instance = self._find_subprocess(key, {element_id for element_id, _ in elements})
+        check_not_suspended(instance)
         self._check_elements(instance, elements, cancels_remaining=cancels_remaining)
         _check_running(instance)
         if cancels_remaining:

@@ -120,6 +120,7 @@ class Execution:
         last_effort = self._effort + MAX_EFFORT
         budgets = tokens.budgets
         stopped = tokens.budgets.just_stopped
+        suspended = self._state.suspended
         watched_bytes = budgets.begin_run(is_due=is_due)
         portion = None
         checks = 0
@@ -141,7 +142,7 @@ class Execution:
                     tokens.chains.put_off(instance, self._state.now + budgets.memory_limits.pause_ms)
                     continue
                 may_be_held = stopped or (instance.top or instance).tree_size > watched_bytes
-                if may_be_held and budgets.holds(instance):
+                if (suspended and instance.root.key in suspended) or (may_be_held and budgets.holds(instance)):
                     self._postpone(instance, step)
                     continue
                 self.last_process_id = instance.element.process.id
@@ -174,7 +175,7 @@ class Execution:
         done = 0
         for subscription in self._conditions.take_unchecked():
             done += 1
-            if done > steps_left or self._effort > last_effort:
+            if done > steps_left or self._effort > last_effort or subscription.owner.root.suspension:
                 self._conditions.postpone(subscription)
             else:
                 self._conditions.check(subscription)

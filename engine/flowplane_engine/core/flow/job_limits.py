@@ -24,10 +24,11 @@ from flowplane_engine.core.partitioning import ALL_OTHERS, FIRST_PARTITION
 from flowplane_engine.core.records.events import ShareReceived, ShareRecorded, ShareReported, ShareUsed
 from flowplane_engine.core.records.requests import NO_JOBS, GrantShare, JobAmount, ReportShare
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FORMAT, check_format, require_format
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.job_shares import JobShare
 
 MAX_LIMITED_TYPES: Final = 100
@@ -62,7 +63,7 @@ class JobLimits:
 
     def adopt(self, grant: GrantShare) -> None:
         """Take a new share. `settle` confirms it."""
-        require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+        require_format(self._tokens, _find_format(grant.limit), OUTAGES_FORMAT)
         share = self._state.job_shares.own.get(grant.job_type)
         if grant.limit == NO_JOBS:
             self._turns.pop(grant.job_type, None)
@@ -81,7 +82,7 @@ class JobLimits:
         turn = self._find_turn(job_type)
         turn.served_at = self._state.now
         turn.asked_until = min(turn.asked_until, self._state.now + TURN_MS)
-        if self._state.job_shares.own[job_type].grant.limit.per_second:
+        if self._state.job_shares.own[job_type].grant.limit.per_period:
             self._tokens.emit(ShareUsed(job_type, self._state.now, count))
 
     def settle(self, *, repeats: bool = False) -> bool:
@@ -131,7 +132,7 @@ class JobLimits:
             last.wanted or queue.total > count_room(grant.limit, subtract(grant.allowed, [used]))
         ):
             # The number is rounded up and never falls, so that a changing queue causes few reports.
-            needed = max(used.concurrent, used.per_second) + queue.total
+            needed = max(used.concurrent, used.per_period) + queue.total
             rounded = max(1 << (needed - 1).bit_length(), last.wanted)
             report.wanted = min(rounded, count_room(grant.limit, grant.limit))
             report.priority = state.find_top_priority(job_type)
@@ -158,7 +159,8 @@ class JobLimits:
                 raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         elif shares[job_type].grant.limit == limit:
             return
-        require_format(self._tokens, FLOW_CONTROL_FORMAT, max_format, "Job limits")
+        check_limit_support(self._state, limit, max_format)
+        require_format(self._tokens, _find_format(limit), max_format, "Job limits")
         if limit == NO_JOBS:
             self.adopt(GrantShare(job_type, limit))
             self._tokens.send(ALL_OTHERS, GrantShare(job_type, limit))
@@ -198,6 +200,9 @@ class JobLimits:
     def _rebalance(self, ledger: dict[int, ShareRecorded]) -> None:
         cells = self._tokens.cells
         limit = ledger[FIRST_PARTITION].grant.limit
+        if not count_room(limit, limit):
+            # The job type is only paused, so there is nothing to divide.
+            return
         reports = [entry.report for entry in ledger.values()]
         pool = find_pool(limit, reports, cells.unavailable, cells.cell_size)
         available = [report for report in reports if report.partition not in cells.unavailable]
@@ -230,14 +235,27 @@ class JobLimits:
             self._tokens.send(report.partition, grant)
 
 
+def check_limit_support(state: State, limit: JobAmount, max_format: int) -> None:
+    """Raise `CommandRejected` while a node would ignore a limit's pause, or read its minute as a second."""
+    if _find_format(limit) == OUTAGES_FORMAT:
+        check_format(state, OUTAGES_FORMAT, max_format, "Paused job types and limits by the minute")
+
+
+def _find_format(limit: JobAmount) -> int:
+    if limit.is_paused or limit.period_ms != NO_JOBS.period_ms:
+        return OUTAGES_FORMAT
+    return FLOW_CONTROL_FORMAT
+
+
 def _carry_over(entry: ShareRecorded | None, limit: JobAmount, reserve: JobAmount) -> tuple[JobAmount, JobAmount]:
     """Return the most that a partition holds of a changed limit, and the share with which it begins."""
     if entry is None:
         return _UNCOUNTED, reserve
     earlier = entry.grant.limit
-    if (limit.concurrent and not earlier.concurrent) or (limit.per_second and not earlier.per_second):
+    has_new_rate = limit.per_period and (not earlier.per_period or limit.period_ms != earlier.period_ms)
+    if has_new_rate or (limit.concurrent and not earlier.concurrent):
         return _UNCOUNTED, reserve
-    if 0 < limit.concurrent < earlier.concurrent or 0 < limit.per_second < earlier.per_second:
+    if 0 < limit.concurrent < earlier.concurrent or 0 < limit.per_period < earlier.per_period:
         return entry.report.held, take_smaller(entry.grant.allowed, reserve)
     return entry.report.held, take_smaller(entry.grant.allowed, limit)
 

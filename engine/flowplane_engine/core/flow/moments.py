@@ -46,13 +46,17 @@ class Moments(dict[int, Moment]):
         """Return whether something that should have happened at this time was really delayed."""
         return self._state.now - time >= PUNCTUAL_MS
 
+    def catches_up(self, instance: ElementInstance, time: int) -> bool:
+        """Return whether an instance makes up for a delay. On a single partition, it only does so for a suspension."""
+        return bool(self._state.outboxes) or time <= instance.root.resumed_at
+
     def find_timer_start(self, owner: ElementInstance) -> int:
         """Return from when an instance's new timers count."""
         state = self._state
         moment = self.get(owner.root.key)
-        if moment is None or not (state.outboxes and moment.backdates_timers and self.is_late(moment.time)):
+        if moment is None or not (moment.backdates_timers and self.is_late(moment.time)):
             return state.now
-        return moment.time
+        return moment.time if self.catches_up(owner, moment.time) else state.now
 
     def note_timer(self, timer: Timer) -> None:
         """Remember a new timer if it counts from the past, so that `end` can give it its full time after all."""
@@ -76,7 +80,7 @@ class Moments(dict[int, Moment]):
                 if timer.key in state.waits and (timer.owner.root.key in working or self._would_spin(timer, delay)):
                     self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
             self._backdated.clear()
-        if state.outboxes and any(self.is_late(moment.time) for moment in self.values()):
+        if any(self.is_late(moment.time) for moment in self.values()):
             for event in events:
                 if type(event) is JobCreated and (new_job := state.waits.get(event.key)) is not None:
                     self._extend_deadlines(new_job.owner)
@@ -86,7 +90,7 @@ class Moments(dict[int, Moment]):
         """Give the job behind a late message the time that it would have had, in scopes that wait for nothing else."""
         now = self._state.now
         moment = self.get(instance.root.key)
-        if moment is None or moment.is_of_timer:
+        if moment is None or moment.is_of_timer or not self.catches_up(instance, moment.time):
             return
         scope = instance.parent
         while scope is not None and scope.child_count == 1:

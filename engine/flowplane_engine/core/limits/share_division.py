@@ -19,28 +19,28 @@ _RESERVE_DIVISOR: Final = 4
 
 def take_larger(first: JobAmount, second: JobAmount) -> JobAmount:
     """Return the larger number of each kind."""
-    return JobAmount(max(first.concurrent, second.concurrent), max(first.per_second, second.per_second))
+    return JobAmount(max(first.concurrent, second.concurrent), max(first.per_period, second.per_period))
 
 
 def take_smaller(first: JobAmount, second: JobAmount) -> JobAmount:
     """Return the smaller number of each kind."""
-    return JobAmount(min(first.concurrent, second.concurrent), min(first.per_second, second.per_second))
+    return JobAmount(min(first.concurrent, second.concurrent), min(first.per_period, second.per_period))
 
 
 def subtract(whole: JobAmount, parts: Iterable[JobAmount]) -> JobAmount:
     """Return what is left, which is never negative."""
     for part in parts:
-        whole = JobAmount(max(whole.concurrent - part.concurrent, 0), max(whole.per_second - part.per_second, 0))
+        whole = JobAmount(max(whole.concurrent - part.concurrent, 0), max(whole.per_period - part.per_period, 0))
     return whole
 
 
 def count_room(limit: JobAmount, amount: JobAmount) -> int:
     """Return for how many jobs an amount is enough, by the kinds that a limit has."""
     if not limit.concurrent:
-        return amount.per_second
-    if not limit.per_second:
+        return amount.per_period
+    if not limit.per_period:
         return amount.concurrent
-    return min(amount.concurrent, amount.per_second)
+    return min(amount.concurrent, amount.per_period)
 
 
 def _count_reserves(total: int, partition_ids: Iterable[int], cell_size: int) -> dict[tuple[int, ...], int]:
@@ -103,7 +103,7 @@ def plan_shares(
 
 
 def _take_part(amount: JobAmount, count: int, whole: int) -> JobAmount:
-    return JobAmount(amount.concurrent * count // whole, amount.per_second * count // whole)
+    return JobAmount(amount.concurrent * count // whole, amount.per_period * count // whole)
 
 
 def _divide(

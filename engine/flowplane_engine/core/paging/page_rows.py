@@ -99,6 +99,10 @@ class Page(msgspec.Struct, array_like=True, gc=False):
                     wait.listens_since = max(wait.listens_since - milliseconds, 0)
             for message in self.messages:
                 message.expires_at -= milliseconds
+            for root in self.instances[:1]:
+                root.resumed_at = max(root.resumed_at - milliseconds, 0)
+                if root.suspension is not None:
+                    root.suspension.shift(milliseconds)
         self.shift = shift
         return self
 
@@ -194,20 +198,28 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
     tallies += [(("versions",), (str(key),), 1) for key in {row.process_key for row in page.instances}]
     if root.correlation_key:
         entries.append((digest("locks", root_id, root.correlation_key), 0, root.key))
+    if root.suspension is not None:
+        entries.append((common_digest("suspended"), root.suspension.behind_since + page.shift, root.key))
+        tallies.append((("suspended",), (), 1))
     for wait in page.waits:
         key = wait.key
         # Waits are grouped by their top-level process and their own one, so that pausing either reads no page.
         group = (root_id, ids[wait.owner_key])
         entries.append((KEYS, 0, key))
         tallies.append((("waits",), (type(wait).__name__.removesuffix("Row"),), 1))
-        if isinstance(wait, rows.TimedRow) and wait.due and not (type(wait) is rows.TimerRow and wait.is_held):
+        is_held = type(wait) is rows.TimerRow and wait.is_held
+        is_suspended = root.suspension is not None and type(wait) is not rows.JobRow
+        if isinstance(wait, rows.TimedRow) and wait.due and not (is_held or is_suspended):
             held_by: tuple[str, ...] = group
             if type(wait) is rows.JobRow:
                 held_by = ()
             entries.append((common_digest("due", *held_by), min(wait.due + page.shift, MAX_RANK), key))
             tallies.append((("due",), held_by, 1))
         if type(wait) is rows.JobRow:
-            if not (wait.is_active or wait.is_blocked or wait.due):
+            is_ready = not (wait.is_active or wait.is_blocked or wait.due)
+            if is_ready and root.suspension is not None:
+                tallies.append((("suspended jobs",), (wait.type,), 1))
+            elif is_ready:
                 entries.append((common_digest("jobs", wait.type, *group), page.ranks[key], key))
                 tallies.append((("jobs", wait.type), group, 1))
             elif wait.is_active:

@@ -61,7 +61,7 @@ class _Tables(Protocol):
 
     def set_paged_jobs(self, job_type: str, count: int) -> None: ...
     def drop_tree(self, instances: Iterable[ElementInstance]) -> None: ...
-    def lock_key(self, instance: ElementInstance) -> None: ...
+    def index_root(self, instance: ElementInstance) -> None: ...
     def restore_wait(self, wait: Wait, rank: int | None) -> None: ...
     def restore_message(self, message: Message) -> None: ...
 
@@ -339,7 +339,7 @@ class Pages:
         self.loaded_pages += 1
         if page.kind is Kind.TREES:
             state.instances.update(active)
-            state.lock_key(active[key])
+            state.index_root(active[key])
             for wait in waits:
                 state.restore_wait(wait, page.ranks.get(wait.key))
             self.loaded_bytes += active[key].tree_size
@@ -372,6 +372,13 @@ class Pages:
             return min(self._find_first(common_digest("jobs", job_type, *group), 1)[0][0] for group in groups)
         except PagesFailed:
             return 0
+
+    def find_suspended_since(self) -> int:
+        """Return the earliest `Suspension.behind_since` on disk, or 0."""
+        if not self.count("suspended"):
+            return 0
+        ((time, _, _),) = self._find_first(common_digest("suspended"), 1)
+        return max(time - self.totals.shift, 1)
 
     def has(self, key: int) -> bool:
         """Return whether a key is on disk. A failure of the store gives False, and the next batch meets it again."""

@@ -53,6 +53,8 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.types = instance.types or None
     row.branch_ended_at = instance.branch_ended_at
     row.noted_changes = instance.noted_changes
+    row.suspension = instance.suspension
+    row.resumed_at = instance.resumed_at
     if (loop := instance.loop) is not None:
         row.items = loop.items
         row.results = loop.results
@@ -159,8 +161,10 @@ def build_instances(
             instance.types = row.types
         if row.noted_changes:
             instance.noted_changes = row.noted_changes
-        if row.branch_ended_at:
+        if row.branch_ended_at or row.suspension or row.resumed_at:
             instance.branch_ended_at = row.branch_ended_at
+            instance.suspension = row.suspension
+            instance.resumed_at = row.resumed_at
         instance.root.tree_size += instance.size
         if row.kept_in and parent is not None:
             kept[row.key] = instance

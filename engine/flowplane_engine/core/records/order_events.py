@@ -139,3 +139,28 @@ class SharingChanged(Event, tag=114):
 
     topic: int
     is_shared: bool
+
+
+class InstanceSuspended(Event, tag=140):
+    """An instance tree stands still, and takes these holds with it. For the times, see `Suspension`."""
+
+    key: int
+    began_at: int
+    behind_since: int
+    hold_keys: list[int] = []
+
+
+class ArrivalKept(Event, tag=141):
+    """Like `ArrivalHeld`, for a subscription of a suspended tree."""
+
+    key: int
+    owner_key: int
+    arrival: Arrival
+
+
+class InstanceResumed(Event, tag=142):
+    """A suspended tree continues, and these of its holds wait for their turns again. Any others are dropped."""
+
+    key: int
+    time: int
+    hold_keys: list[int] = []

@@ -37,6 +37,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
         opened_at: when the wait began (`core.flow.moments`); 0 if that is not known.
         instances: the waiting instance and its top-level one, for an erasure; empty in a cluster of one cell.
         cause: the key of the message that has led to the wait; 0 for a timer or signal; None for a client's command.
+        is_full: see `MarkFull`.
     """
 
     key: int
@@ -47,6 +48,7 @@ class Subscribe(_Request, tag=2, omit_defaults=True):
     opened_at: int = 0
     instances: tuple[int, ...] = ()
     cause: int | None = None
+    is_full: bool = False
 
 
 class Unsubscribe(_Request, tag=3):
@@ -180,10 +182,15 @@ class DeleteResource(_Request, tag=12):
 
 
 class JobAmount(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """Jobs that workers have at once, and activations within a second. In a limit, 0 means that there is none."""
+    """Jobs that workers have at once, and activations within a period. In a limit, 0 means that there is none.
+
+    Only a limit sets the last two fields, which need data format 7.
+    """
 
     concurrent: int = 0
-    per_second: int = 0
+    per_period: int = 0
+    period_ms: int = 1000
+    is_paused: bool = False
 
 
 NO_JOBS: Final = JobAmount()
@@ -269,9 +276,13 @@ class AskOldest(_Request, tag=19):
 
 
 class TellOldest(_Request, tag=20):
-    """Since its last answer, the sender has had no timer, message, signal or subscription from before this time."""
+    """Since its last answer, the sender has had no timer, message, signal or subscription from before this time.
+
+    That leaves out its suspended trees. `suspended_since` is their earliest `Suspension.behind_since`, or 0.
+    """
 
     time: int
+    suspended_since: int = 0
 
 
 class AskLoans(_Request, tag=21):
@@ -302,12 +313,22 @@ class FailSubscription(_Request, tag=35):
     key: int
 
 
+class MarkFull(_Request, tag=40):
+    """A subscription's tree is suspended and has no room for further messages, or it has room again."""
+
+    key: int
+    name: str
+    correlation_key: str
+    is_full: bool
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
     | Subscribe
     | Unsubscribe
     | FailSubscription
+    | MarkFull
     | DeliverMessage
     | ReturnMessage
     | DeliverSignal

@@ -86,7 +86,8 @@ def _list_next(state: State, in_memory: Iterable[int], name: tuple[str, ...], af
 
 def count_user_tasks(state: State) -> int:
     """Count the open user tasks."""
-    return len(state.user_tasks) + sum(state.pages.count("jobs", NATIVE_USER_TASK_TYPE).values())
+    suspended = state.pages.count("suspended jobs").get((NATIVE_USER_TASK_TYPE,), 0)
+    return len(state.user_tasks) + suspended + sum(state.pages.count("jobs", NATIVE_USER_TASK_TYPE).values())
 
 
 def list_user_tasks(state: State) -> Iterator[Job]:

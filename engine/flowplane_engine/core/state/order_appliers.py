@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec.structs import replace
 
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.tables.holds import Hold, KeptSignals, find_turn
+from flowplane_engine.core.tables.holds import Hold, KeptSignals, Suspension, find_turn, measure_arrival
 from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.core.tables.loans import Loans
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
@@ -33,6 +33,8 @@ class _Tables(Protocol):
 
     def restore_message(self, message: Message) -> None: ...
 
+    def set_suspension(self, root: ElementInstance, suspension: Suspension | None) -> None: ...
+
 
 class OrderAppliers:
     """Changes the holds, the loans and the kept signals of one state."""
@@ -54,7 +56,34 @@ class OrderAppliers:
             e.LoansQueried: lambda event: state.loans[event.partition].note_question(event.question),
             e.LoansSettled: self._settle_loans,
             e.SharingChanged: self._change_sharing,
+            e.InstanceSuspended: self._suspend,
+            e.ArrivalKept: self._keep_arrival,
+            e.InstanceResumed: self._resume,
         }
+
+    def _suspend(self, event: e.InstanceSuspended) -> None:
+        state = self._state
+        holds = {key: state.holds.pop(key) for key in event.hold_keys}
+        size = sum(measure_arrival(arrival) for hold in holds.values() for arrival in hold.arrivals)
+        state.set_suspension(state.instances[event.key], Suspension(event.began_at, event.behind_since, holds, size))
+
+    def _keep_arrival(self, event: e.ArrivalKept) -> None:
+        root = self._state.instances[event.owner_key].root
+        suspension = root.suspension
+        assert suspension is not None
+        hold = suspension.holds.setdefault(event.key, Hold(owner_key=event.owner_key))
+        insort(hold.arrivals, event.arrival, key=find_turn)
+        suspension.behind_since = min(suspension.behind_since, event.arrival.time)
+        suspension.size += measure_arrival(event.arrival)
+        root.tree_size += measure_arrival(event.arrival)
+
+    def _resume(self, event: e.InstanceResumed) -> None:
+        root = self._state.instances[event.key]
+        assert root.suspension is not None
+        for key in event.hold_keys:
+            self._state.holds[key] = root.suspension.holds[key]
+        root.resumed_at = event.time
+        self._state.set_suspension(root, None)
 
     def _hold_timer(self, event: e.TimerHeld) -> None:
         timer = self._state.waits[event.key]
@@ -108,9 +137,12 @@ class OrderAppliers:
 def shift_order(state: _Tables, milliseconds: int) -> None:
     """Move the times of holds, loans and kept signals back with the clock. Rows that events share are copied."""
     for hold in state.holds.values():
-        if hold.due:
-            hold.due = max(hold.due - milliseconds, 1)
-        hold.arrivals = [replace(arrival, time=arrival.time - milliseconds) for arrival in hold.arrivals]
+        hold.shift(milliseconds)
+    for instance in state.instances.values():
+        if instance.resumed_at:
+            instance.resumed_at = max(instance.resumed_at - milliseconds, 0)
+        if instance.suspension is not None:
+            instance.suspension.shift(milliseconds)
     for loans in state.loans.values():
         loans.shift(milliseconds)
     kept = state.kept_signals

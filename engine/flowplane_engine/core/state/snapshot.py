@@ -163,7 +163,7 @@ def _load_trees(state: State, tables: rows.Tables, make_room: Callable[[int], No
 
     def read_until(key: int) -> None:
         for instance in instances:
-            state.lock_key(instance)
+            state.index_root(instance)
             if instance.key == key:
                 return
 

@@ -73,6 +73,10 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
         yield from (
             e.LoopItemCompleted(row.key, index, result) for index, result in enumerate(row.results) if result != b"null"
         )
+    if row.suspension is not None:
+        yield e.InstanceSuspended(row.key, row.suspension.began_at, row.suspension.behind_since)
+    elif row.resumed_at:
+        yield e.InstanceResumed(row.key, row.resumed_at)
     if row.kept_in:
         yield e.ElementLeft(row.key, e.Exit.KEPT)
     elif row.is_compensating:

@@ -38,7 +38,7 @@ from flowplane_engine.core.state.order_appliers import OrderAppliers, shift_orde
 from flowplane_engine.core.state.start_key_table import StartKeyTable
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
-from flowplane_engine.core.tables.holds import Hold, KeptSignals
+from flowplane_engine.core.tables.holds import Hold, KeptSignals, Suspension
 from flowplane_engine.core.tables.instances import (
     ELEMENT_BYTES,
     ConditionSubscription,
@@ -116,6 +116,8 @@ class State:
         # The ids of the paused processes, and the keys of the instance trees that an incident stops.
         self.paused: frozenset[str] = frozenset()
         self.stopped: set[int] = set()
+        # The suspended trees in memory, by their keys.
+        self.suspended: dict[int, Suspension] = {}
 
         self.partition = partition
         self.partitions = self.message_partitions = partitions
@@ -440,8 +442,8 @@ class State:
         root = instance.top or instance
         root.tree_size -= instance.size
         if instance.rare_fields:
-            if instance.correlation_key:
-                self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+            if instance.top is None:
+                self._unindex_root(instance)
             if event.how is not e.Exit.KEPT:
                 root.tree_size -= instance.drop_kept()
         parent = instance.parent
@@ -658,7 +660,7 @@ class State:
         else:
             self.last_rank += 1
         job.rank = self.last_rank
-        if not ((self.paused or self.stopped) and self.is_held(job.owner)):
+        if not ((self.paused or self.stopped or self.suspended) and self.is_held(job.owner)):
             queue = self._find_queue(job.type)
             if queue.heap is None:
                 queue[job.key] = job
@@ -793,12 +795,12 @@ class State:
         """Return how much of a job type's limit this partition uses. A kind without a limit counts as 0."""
         share = self.job_shares.own[job_type]
         concurrent = 0
-        per_second = 0
+        per_period = 0
         if share.grant.limit.concurrent:
             concurrent = self._count_active(job_type)
-        if share.grant.limit.per_second:
-            per_second = share.count_starts(now)
-        return JobAmount(concurrent, per_second)
+        if share.grant.limit.per_period:
+            per_period = share.count_starts(now)
+        return JobAmount(concurrent, per_period)
 
     def count_available(self, job_type: str, now: int) -> int:
         """Count the ready jobs that can be activated now, within their type's limit."""
@@ -807,9 +809,11 @@ class State:
             return 0
         count = queue.total
         if share := self.job_shares.own.get(job_type):
+            if share.grant.limit.is_paused:
+                return 0
             if share.grant.limit.concurrent:
                 count = min(count, share.grant.allowed.concurrent - self._count_active(job_type))
-            if share.grant.limit.per_second:
+            if share.grant.limit.per_period:
                 count = min(count, share.count_free_starts(now))
         return max(count, 0)
 
@@ -843,17 +847,28 @@ class State:
     def _set_cluster_variables(self, event: e.ClusterVariablesSet) -> None:
         self.cluster_variables = self.cluster_variables.apply(event.change)
 
-    # Paused processes and stopped trees -------------------------------------------------------------------------------
+    # Paused processes, and stopped and suspended trees ----------------------------------------------------------------
 
     def is_held(self, instance: ElementInstance) -> bool:
         """Return whether an instance's jobs, timers and postponed steps must wait.
 
         A job's result or an event still moves a held instance to its next wait. Otherwise a later result or event would
-        overwrite the variables of the first.
+        overwrite the variables of the first. Only a suspended tree takes neither.
         """
         root = instance.top or instance
         paused = self.paused
-        return root.key in self.stopped or root.element.id in paused or instance.element.process.id in paused
+        if root.key in self.stopped or root.key in self.suspended:
+            return True
+        return root.element.id in paused or instance.element.process.id in paused
+
+    def set_suspension(self, root: ElementInstance, suspension: Suspension | None) -> None:
+        """Suspend a tree or, with None, let it continue."""
+        before = root.size
+        root.suspension = suspension
+        root.tree_size += root.size - before
+        self.suspended.pop(root.key, None)
+        self.index_root(root)
+        self._update_holds(root.walk(), is_timed=True)
 
     def _change_controls(self, event: e.ControlsChanged) -> None:
         ids = self.paused.symmetric_difference(event.controls.paused)
@@ -955,10 +970,19 @@ class State:
 
     # Loading ----------------------------------------------------------------------------------------------------------
 
-    def lock_key(self, instance: ElementInstance) -> None:
-        """Lock the correlation key of an instance from a snapshot or a page, if a message has started it."""
-        if instance.rare_fields and instance.correlation_key:
+    def index_root(self, instance: ElementInstance) -> None:
+        """Index a loaded instance before its waits, if a message has started it or if it is suspended."""
+        if not instance.rare_fields:
+            return
+        if instance.correlation_key:
             self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
+        if instance.suspension is not None:
+            self.suspended[instance.key] = instance.suspension
+
+    def _unindex_root(self, instance: ElementInstance) -> None:
+        self.suspended.pop(instance.key, None)
+        if instance.correlation_key:
+            self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
 
     def restore_message(self, message: Message) -> None:
         """Add a message from a snapshot or a page."""
@@ -974,6 +998,6 @@ class State:
                 self.remove_from_index(wait)
             if not isinstance(instance.stored_variables, bytes):
                 self.open_scopes.close(instance)
-            if instance.rare_fields and instance.correlation_key:
-                self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+            if instance.rare_fields:
+                self._unindex_root(instance)
             instance.unlink()

@@ -7,6 +7,7 @@ from operator import attrgetter
 from typing import Final, TypeAlias
 
 import msgspec
+from msgspec.structs import replace
 
 from flowplane_engine.core.records.events import Arrival, StepDelayed
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
@@ -19,6 +20,9 @@ TIMER_RANK: Final = 1
 LIVE_RANK: Final = 2
 
 _SIGNAL_BYTES: Final = 300
+# A suspended tree is full beyond this size, which a thousand small events reach.
+MAX_SUSPENSION_BYTES: Final = 1_000_000
+_ARRIVAL_BYTES: Final = 1000
 _read_time = attrgetter("sent_at")
 
 
@@ -45,6 +49,48 @@ class Hold(msgspec.Struct, array_like=True, gc=False):
         """When its next event should have happened."""
         return self.due or self.arrivals[0].time
 
+    def shift(self, milliseconds: int) -> None:
+        """Move the times back with the clock. The arrivals are copied, because events share them."""
+        if self.due:
+            self.due = max(self.due - milliseconds, 1)
+        self.arrivals = [replace(arrival, time=arrival.time - milliseconds) for arrival in self.arrivals]
+
+
+class Suspension(msgspec.Struct, array_like=True, gc=False):
+    """What a suspended instance tree keeps. It is paged out and deleted with that tree.
+
+    Attributes:
+        behind_since: the time from which the tree has to catch up. An outage can make that earlier than `began_at`.
+        holds: as in `State.holds`, but without timers.
+        size: roughly the bytes of memory that the arrivals take.
+    """
+
+    began_at: int
+    behind_since: int
+    holds: dict[int, Hold] = {}
+    size: int = 0
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the subscriptions that take every event must get no further ones."""
+        return self.size >= MAX_SUSPENSION_BYTES
+
+    def shift(self, milliseconds: int) -> None:
+        """Move the times back with the clock."""
+        self.began_at = max(self.began_at - milliseconds, 1)
+        self.behind_since = max(self.behind_since - milliseconds, 1)
+        for hold in self.holds.values():
+            hold.shift(milliseconds)
+
+
+def measure_arrival(arrival: Arrival) -> int:
+    """Return what an arrival adds to `Suspension.size`."""
+    content = arrival.content
+    size = _ARRIVAL_BYTES + len(content.name) + len(content.variables)
+    if isinstance(content, DeliverMessage):
+        size += len(content.correlation_key)
+    return size
+
 
 class KeptSignals(msgspec.Struct, array_like=True):
     """The kept signals in the order of their times. `size` is roughly their bytes of memory."""
@@ -63,6 +109,14 @@ class KeptSignals(msgspec.Struct, array_like=True):
         """Drop the oldest signals."""
         self.size -= sum(map(_measure, self.signals[:count]))
         del self.signals[:count]
+
+    def count_beyond(self, size: int) -> int:
+        """Count the oldest signals that must go for the others to fit into a size."""
+        count = 0
+        while size < self.size:
+            size += _measure(self.signals[count])
+            count += 1
+        return count
 
     def count_before(self, time: int) -> int:
         """Count the signals that were sent before a time."""

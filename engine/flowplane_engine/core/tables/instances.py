@@ -7,6 +7,8 @@ from sys import intern
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.holds import Suspension
 from flowplane_engine.core.tables.loop_progress import ITEM_BYTES, LoopProgress
 from flowplane_engine.core.tables.rare_field import RareField
 from flowplane_engine.core.tables.topics import discard
@@ -50,6 +52,7 @@ class ElementInstance:
         traceparent: of a process instance; see `core.flow.tracing`.
         business_id, tags: what the client has named a top-level instance.
         ends_after: the ids of the elements whose end terminates a top-level instance.
+        suspension, resumed_at: of a root; see `core.commands.suspensions`.
         child_index: the cached result of `group_children`, for an instance with many children.
         open_joins: for a gateway and a flow, the keys of instances that `core.flow.joins` has found without its token.
     """
@@ -78,6 +81,8 @@ class ElementInstance:
     listening = RareField[Listening | None](None)
     kept = RareField(NO_INSTANCES)
     branch_ended_at = RareField(0)
+    suspension = RareField[Suspension | None](None)
+    resumed_at = RareField(0)
     noted_changes: RareField[dict[str, bool] | None] = RareField(None)
     correlation_key = RareField("")
     traceparent = RareField("")
@@ -144,6 +149,8 @@ class ElementInstance:
         if self.rare_fields:
             if self.parent is None:
                 size += len(self.business_id) + sum(ITEM_BYTES + len(text) for text in self.tags + self.ends_after)
+                if (suspension := self.suspension) is not None:
+                    size += suspension.size
             elif (loop := self.loop) is not None:
                 size += loop.size
             if (listening := self.listening) is not None:
@@ -518,6 +525,13 @@ Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
 def find_task(instance: ElementInstance) -> Job | None:
     """Return an element instance's open user task."""
     return next((wait for wait in instance.waits if isinstance(wait, Job) and wait.type == NATIVE_USER_TASK_TYPE), None)
+
+
+def check_not_suspended(instance: ElementInstance) -> None:
+    """Raise `CommandRejected` if an instance's tree is suspended."""
+    if instance.root.suspension is not None:
+        reason = f"The instance {instance.root.key} is suspended. Try again when it has been resumed."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 
 def element_of(owner: ElementInstance, index: int) -> Element:

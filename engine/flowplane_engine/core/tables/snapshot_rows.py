@@ -25,7 +25,7 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import AddResource, ClusterVariable, Controls, PartitionRequest, Subscribe
-from flowplane_engine.core.tables.holds import Hold, KeptSignals
+from flowplane_engine.core.tables.holds import Hold, KeptSignals, Suspension
 from flowplane_engine.core.tables.job_shares import JobShares
 from flowplane_engine.core.tables.loans import Loans
 from flowplane_engine.core.tables.start_keys import StartKeysRow
@@ -89,6 +89,8 @@ class InstanceRow(_Row):
     types: dict[str, str] | None = None
     branch_ended_at: int = 0
     noted_changes: dict[str, bool] | None = None
+    suspension: Suspension | None = None
+    resumed_at: int = 0
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

@@ -19,7 +19,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.tables.instances import find_task
+from flowplane_engine.core.tables.instances import check_not_suspended, find_task
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -79,6 +79,7 @@ def plan_creation(element: Element, encoded_headers: bytes) -> tuple[bytes, List
 
 def begin_change(tokens: Tokens, task: Job, listening: Listening) -> PendingChange:
     """Have the listeners decide about a client's command. Raises `CommandRejected`."""
+    check_not_suspended(task.owner)
     check_attributes({"action": listening.action})
     tokens.written_bytes += listening.size
     tokens.listen(task.owner, listening, Step.CONTINUE)

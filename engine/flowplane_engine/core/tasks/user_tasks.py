@@ -12,7 +12,7 @@ from flowplane_engine.core.records.events import IncidentReason, JobHeadersChang
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, require_format
-from flowplane_engine.core.tables.instances import Incident, find_task
+from flowplane_engine.core.tables.instances import Incident, check_not_suspended, find_task
 from flowplane_engine.core.tasks.task_listeners import begin_change, check_attributes, check_unchanging, with_attributes
 from flowplane_engine.core.tasks.task_listeners import decode_headers as decode_headers
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute, write_time
@@ -89,6 +89,8 @@ def change_user_task(
     check_unchanging(task)
     headers = decode_headers(task.headers)
     assignee = read_attribute(headers, "assignee")
+    if only_if_unassigned:
+        check_not_suspended(task.owner)
     # The same person may claim a task again, so that a retry succeeds.
     if only_if_unassigned and assignee not in (None, changes.get("assignee")):
         raise CommandRejected(RejectionCode.INVALID_STATE, f"The user task {key} is already assigned to {assignee!r}.")

@@ -15,6 +15,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
 from flowplane_engine.core.waits.delayed import list_available
+from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -106,7 +107,10 @@ class Backlogs:
         return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
 
     def _is_held(self, key: int) -> bool:
-        """Return whether a subscription's tree is stopped, and must not grow."""
+        """Return whether a subscription's tree must not grow, because it is stopped, or suspended and full."""
+        backlog = self._state.backlogs.get(key)
+        if backlog is not None and has_full_receiver(self._state, backlog):
+            return True
         if key in self._tokens.cells.reported.stopped_subscriptions:
             return True
         return any(is_stopped(state, key) for state in self._tokens.list_cell_states())

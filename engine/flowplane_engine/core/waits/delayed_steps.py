@@ -46,7 +46,7 @@ class DelayedSteps:
         moment = moments.get(root_key)
         if moment is None or wait.key in state.holds:
             return
-        if state.outboxes and state.format >= OUTAGES_FORMAT:
+        if moments.catches_up(wait.owner, moment.time) and state.format >= OUTAGES_FORMAT:
             self._hold(StepDelayed(wait.key, root_key, moment))
 
     def hold_end(self, instance: ElementInstance, results: bytes | None) -> int:
@@ -93,7 +93,7 @@ class DelayedSteps:
             return hold.step.results
         # The outage may have begun only after the step was postponed.
         time = find_firing_time(state, wait)
-        is_delayed = state.outboxes and moments.is_late(time) and time > state.untimed_change_at
+        is_delayed = moments.catches_up(root, time) and moments.is_late(time) and time > state.untimed_change_at
         if is_delayed and find_race_facts(root.element.process).listens:
             moments[root.key] = Moment(time)
         return None
@@ -120,6 +120,10 @@ class DelayedSteps:
 
     def _hold(self, step: StepDelayed) -> None:
         self._tokens.emit(step)
+        self.remember(step)
+
+    def remember(self, step: StepDelayed) -> None:
+        """Note that a step's hold has begun."""
         self._index(step)
         self._tokens.on_rollback(self._unindex, step)
 

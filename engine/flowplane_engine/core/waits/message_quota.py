@@ -8,10 +8,12 @@ from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABY
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES
+from flowplane_engine.core.waits.kept_arrivals import check_receivers
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import Subscribe
     from flowplane_engine.core.tables.topics import Topic
 
 # Beyond this share, the quota is reserved for names that use little of it, so a misspelt name cannot block the others.
@@ -28,6 +30,9 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
     memory_limits = tokens.budgets.memory_limits
     name, correlation_key = topic
     if topic in state.message_subscriptions or topic in state.remote_subscriptions:
+        remote_receivers = state.remote_subscriptions.get(topic)
+        if state.suspended or (remote_receivers and _may_be_full(remote_receivers)):
+            check_receivers(state, topic)
         if tokens.cells.full_outboxes:
             _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
@@ -61,6 +66,11 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
             f"No instance waits for this message, and the quota of {quota // MEGABYTE:,} MB for such messages is used "
             f"up. Those named {name!r} take {own / MEGABYTE:,.1f} MB. Delete unwanted messages, or raise the quota.",
         )
+
+
+def _may_be_full(receivers: dict[int, Subscribe]) -> bool:
+    """Spare the usual message, which has one receiver, the search for the first one of each process."""
+    return len(receivers) > 1 or next(iter(receivers.values())).is_full
 
 
 def _check_outboxes(tokens: Tokens, topic: Topic) -> None:

@@ -33,11 +33,12 @@ from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.holds import find_turn
-from flowplane_engine.core.tables.instances import MessageSubscription
+from flowplane_engine.core.tables.instances import MessageSubscription, check_not_suspended
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
 from flowplane_engine.core.waits.delayed import find_cause, list_available
+from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
 
@@ -127,7 +128,12 @@ class MessageBroker:
         state = self._state
         topic = (name, correlation_key)
         state.pages.load_subscribers(topic)
-        waiting = set(state.message_subscriptions.by_process(topic))
+        local = state.message_subscriptions.by_process(topic)
+        if state.suspended:
+            # The caller needs the outcome now, so the message cannot be kept.
+            for subscriptions in local.values():
+                check_not_suspended(next(iter(subscriptions.values())).owner)
+        waiting = set(local)
         remote = {
             process_id: list(islice(keys, MAX_REMOTE_CANDIDATES))
             for process_id, keys in state.remote_subscriptions.by_process(topic).items()
@@ -158,9 +164,10 @@ class MessageBroker:
     def deliver(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
         """Give a message to a subscription. Return a list with its process instance's key, if it took the message."""
         subscription = self._state.find_wait(subscription_key)
-        if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
+        if not isinstance(subscription, MessageSubscription):
             return []
-        if self._turns.has_missed_deadline(subscription):
+        check_not_suspended(subscription.owner)
+        if not self._catcher.check_room(subscription, variables) or self._turns.has_missed_deadline(subscription):
             return []
         return self.receive(subscription, variables, message_key)
 
@@ -245,6 +252,8 @@ class MessageBroker:
     def _is_served(self, subscription: MessageSubscription, message_key: int) -> bool:
         """Return whether a subscription takes only one message, and holds an older one."""
         hold = self._state.holds.get(subscription.key)
+        if self._state.suspended and (suspension := subscription.owner.root.suspension) is not None:
+            hold = suspension.holds.get(subscription.key)
         return hold is not None and subscription.is_once and find_turn(hold.arrivals[0])[-1] < message_key
 
     def _mark_received(self, message: Message, process_id: str) -> None:
@@ -261,7 +270,7 @@ class MessageBroker:
         process_id = subscription.process_id
         if process_id in message.received_by or self._is_served(subscription, message.key):
             return []
-        if not can_wait and self._turns.has_missed_deadline(subscription):
+        if not can_wait and (subscription.owner.root.suspension or self._turns.has_missed_deadline(subscription)):
             return []
         if not self._catcher.check_room(subscription, message.variables):
             return []
@@ -348,6 +357,9 @@ class MessageBroker:
         backlog = state.backlogs[key]
         topic = backlog.name, backlog.correlation_key
         state.pages.load_remote(topic)
+        state.pages.load(key)
+        if has_full_receiver(state, backlog):
+            return
         if remote := state.remote_subscriptions.get(topic, {}).get(key):
             self._send_buffered(remote, backlog.after)
         elif isinstance(local := state.find_wait(key), MessageSubscription):

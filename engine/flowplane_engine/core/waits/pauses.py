@@ -50,7 +50,7 @@ def stands_still(tokens: Tokens, wait: Wait) -> bool:
     if not state.is_held(wait.owner):
         return False
     root_key = wait.owner.root.key
-    if root_key in state.stopped or root_key in state.processes:
+    if root_key in state.stopped or root_key in state.suspended or root_key in state.processes:
         return True
     if find_firing_time(state, wait):
         return False

@@ -2,10 +2,13 @@
 
 A partition that keeps some asks all others in rounds for the oldest time that they still work on. Each answer covers
 the whole span since the previous one, so work that moves between two partitions during a round is not overlooked.
+
+A suspended instance may be late for months. What only such instances could need is spared up to a limit (ADR 64).
 """
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
@@ -23,6 +26,12 @@ ROUND_MS: Final = 5000
 _UNNOTICED_OUTAGE_MS: Final = 10_000
 # Kept signals are never paged out. All partitions together may fill this much memory with them.
 _MAX_SIGNAL_BYTES: Final = 32 * MEGABYTE
+# The same for spared messages, and again for spared signals. Beyond it, the oldest ones go.
+MAX_SPARED_BYTES: Final = 8 * MEGABYTE
+# Spared messages count towards the quota of buffered messages, and must leave most of it to others.
+_QUOTA_DIVISOR: Final = 4
+# While only spared events are left, the rounds are this much further apart.
+_REST_MS: Final = 600_000
 
 
 class Retention:
@@ -33,10 +42,17 @@ class Retention:
         self._state = tokens.state
         # The expiry of each kept message, by its key. These messages have left the queue of due times.
         self._kept: dict[int, int] = {}
+        # The expiry and the size of each spared message.
+        self._spared: OrderedDict[int, tuple[int, int]] = OrderedDict()
         self.restart()
 
     def restart(self) -> None:
         """Forget what was known."""
+        self._kept.update((key, expires_at) for key, (expires_at, _) in self._spared.items())
+        self._spared.clear()
+        self._spared_bytes = 0
+        # The `suspended_since` of each partition's last answer.
+        self._suspended_since: dict[int, int] = {}
         # No subscription will begin before this time any more.
         self._settled_at = 0
         self._next_round_at = 0
@@ -58,6 +74,8 @@ class Retention:
     def may_be_needed(self, message: Message) -> bool:
         """Return whether a subscription that began before a message expired may still ask for it."""
         state = self._state
+        if message.key in self._spared:
+            return True
         has_other_cells = self._tokens.cells.has_other_cells
         if message.expires_at < self._settled_at or not (has_other_cells or self._may_be_late()):
             return False
@@ -68,8 +86,9 @@ class Retention:
 
     def keep_message(self, message: Message) -> None:
         """Have an expired message become due again after a later round."""
-        self._plan_round()
-        self._kept[message.key] = message.expires_at
+        if message.key not in self._spared:
+            self._plan_round()
+            self._kept[message.key] = message.expires_at
 
     def keep_signal(self, signal: requests.DeliverSignal) -> None:
         """Keep a signal if an instance that is late could wait for it."""
@@ -83,7 +102,9 @@ class Retention:
 
     def _may_be_late(self) -> bool:
         state = self._state
-        return state.format >= OUTAGES_FORMAT and bool(state.outboxes or state.holds)
+        if state.format < OUTAGES_FORMAT:
+            return False
+        return bool(state.outboxes or state.holds or state.suspended or state.pages.count("suspended"))
 
     # Rounds -----------------------------------------------------------------------------------------------------------
 
@@ -91,14 +112,25 @@ class Retention:
         """Return when `work` has something to do."""
         if self._askers:
             return self._state.now
-        if self._kept or self._state.kept_signals.signals:
-            return max(self._next_round_at, self._state.now)
-        return None
+        return self._find_round()
+
+    def _find_round(self) -> int | None:
+        if not (self._kept or self._spared or self._state.kept_signals.signals):
+            return None
+        rest_ms = 0 if self._is_unsettled() else _REST_MS
+        return max(self._next_round_at + rest_ms, self._state.now)
+
+    def _is_unsettled(self) -> bool:
+        """Return whether anything is kept for another reason than a suspension."""
+        signals = self._state.kept_signals.signals
+        if self._kept or (signals and signals[-1].sent_at >= self._settled_at):
+            return True
+        return bool(signals or self._spared) and not any(self._suspended_since.values())
 
     def work(self, processed_until: int) -> None:
         """Ask and answer. The timers before `processed_until` have fired or are held."""
         state = self._state
-        if (self._kept or state.kept_signals.signals) and state.now >= self._next_round_at:
+        if self._find_round() == state.now:
             self._next_round_at = find_next_round(state.now)
             if state.format >= OUTAGES_FORMAT:
                 self._ask()
@@ -113,18 +145,23 @@ class Retention:
         if time := _read_time(request):
             self._oldest_received = min(self._oldest_received or time, time)
 
+    def note_resumption(self, behind_since: int) -> None:
+        """Note that a tree begins to catch up from a time."""
+        self._oldest_received = min(self._oldest_received or behind_since, behind_since)
+
     def take_question(self, sender: int) -> None:
         """Answer once the due timers have been looked at."""
         self._askers.add(sender)
 
-    def take_answer(self, sender: int, time: int) -> None:
+    def take_answer(self, sender: int, answer: requests.TellOldest) -> None:
         """Count an answer, and end the round with the last one."""
-        self._oldest_answer = min(self._oldest_answer, time)
+        self._oldest_answer = min(self._oldest_answer, answer.time)
+        self._suspended_since[sender] = answer.suspended_since
         if self._unanswered.pop(sender, None) is not None and not self._unanswered:
             self._settle(self._oldest_answer)
 
     def _plan_round(self) -> None:
-        if not self._kept and not self._state.kept_signals.signals:
+        if not self._is_unsettled():
             self._next_round_at = find_next_round(self._state.now)
 
     def _ask(self) -> None:
@@ -151,22 +188,45 @@ class Retention:
         for outbox in state.outboxes.values():
             times += map(_read_time, outbox.pending)
         oldest = min([processed_until, *filter(None, times)])
+        suspensions = [state.pages.find_suspended_since(), *(it.behind_since for it in state.suspended.values())]
+        suspended_since = min(filter(None, suspensions), default=0)
         for asker in sorted(self._askers):
-            time = min(self._oldest_for.get(asker, 0), oldest)
+            answer = requests.TellOldest(min(self._oldest_for.get(asker, 0), oldest), suspended_since)
             self._oldest_for[asker] = oldest
             if asker == state.partition:
-                self.take_answer(asker, time)
+                self.take_answer(asker, answer)
             else:
-                self._tokens.send(asker, requests.TellOldest(time))
+                self._tokens.send(asker, answer)
         self._askers.clear()
 
     def _settle(self, time: int) -> None:
         self._settled_at = time
+        state = self._state
+        needed_since = min([time, *filter(None, self._suspended_since.values())])
         for key, expires_at in list(self._kept.items()):
-            if expires_at < time or key not in self._state.messages:
+            if expires_at < needed_since or key not in state.messages:
                 del self._kept[key]
-                self._state.due.add(expires_at, key)
-        if count := self._state.kept_signals.count_before(time):
+                state.due.add(expires_at, key)
+            elif expires_at < time:
+                del self._kept[key]
+                self._spared[key] = expires_at, state.messages[key].size
+                self._spared_bytes += state.messages[key].size
+        self._drop_spared(needed_since)
+
+    def _drop_spared(self, needed_since: int) -> None:
+        state = self._state
+        quota = self._tokens.budgets.limits.message_megabytes * MEGABYTE
+        room = min(MAX_SPARED_BYTES, quota // _QUOTA_DIVISOR) // state.partitions
+        while self._spared:
+            key, (expires_at, size) = next(iter(self._spared.items()))
+            if expires_at >= needed_since and self._spared_bytes <= room:
+                break
+            del self._spared[key]
+            self._spared_bytes -= size
+            state.due.add(expires_at, key)
+        signals = state.kept_signals
+        excess = min(signals.count_beyond(room), signals.count_before(self._settled_at))
+        if count := max(signals.count_before(needed_since), excess):
             self._tokens.emit(SignalsDropped(count))
 
 

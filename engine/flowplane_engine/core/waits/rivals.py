@@ -21,8 +21,11 @@ Rival: TypeAlias = Timer | Receiver
 _SAMPLED_TOKENS: Final = 4
 
 
-def list_rivals(wait: Rival) -> list[Rival]:
-    """Return the waits that can end this one or be ended by it, and those for its correlation key's other messages."""
+def list_rivals(wait: Rival, *, with_all_branches: bool = False) -> list[Rival]:
+    """Return the waits that can end this one or be ended by it, and those for its correlation key's other messages.
+
+    `with_all_branches` adds the other waits of its tree.
+    """
     is_timer = type(wait) is Timer
     inner = wait.owner
     nested = list(_list_waits(inner, is_complete=is_timer))
@@ -43,7 +46,7 @@ def list_rivals(wait: Rival) -> list[Rival]:
             rivals.append(other)
         else:
             parallel.append(other)
-    if parallel and not is_disruptive(wait):
+    if parallel and not (with_all_branches or is_disruptive(wait)):
         joins = _find_last_joins(wait)
         parallel = [it for it in parallel if shares_key(wait, it) or is_disruptive(it) or _find_last_joins(it) != joins]
     return rivals + parallel

@@ -9,7 +9,7 @@ from flowplane_engine.core.flow.tokens import CannotContinue, Tokens
 from flowplane_engine.core.records.events import IncidentReason, TimerRepeated
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, DECISIONS_FORMAT
-from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.core.tables.instances import Timer, check_not_suspended
 from flowplane_engine.languages.bpmn.cron import CycleEnded, is_cron
 from flowplane_engine.languages.bpmn.graph import TimerKind
 from flowplane_engine.languages.bpmn.times import (
@@ -109,6 +109,7 @@ def find_waiting_timer(state: State, key: int) -> Timer:
     timer = state.find_wait(key)
     if not isinstance(timer, Timer) or timer.owner.key in state.processes:
         raise CommandRejected(RejectionCode.NOT_FOUND, f"No instance has the timer {key}: it may have fired.")
+    check_not_suspended(timer.owner)
     if not timer.due or state.is_held(timer.owner):
         reason = "The timer stands still. Resume its process, or resolve the instance's incident."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)

@@ -28,6 +28,7 @@ from flowplane_engine.core.tables.instances import MessageSubscription, Postpone
 from flowplane_engine.core.variables.output_collections import passes_collection
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
+from flowplane_engine.core.waits.kept_arrivals import keep_arrival
 from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
 from flowplane_engine.core.waits.pauses import find_firing_time, stop_late_loop
 from flowplane_engine.core.waits.progress import Progress
@@ -112,7 +113,8 @@ class Turns:
         if state.paused and stop_late_loop(self._tokens, timer):
             self.dismiss(timer.key)
             return False
-        if root.key in state.processes or not (timer.is_held or find_race_facts(root.element.process).listens):
+        is_behind = timer.is_held or timer.due < root.resumed_at
+        if root.key in state.processes or not (is_behind or find_race_facts(root.element.process).listens):
             return True
         turn = self._find_timer_turn(timer)
         if (state.outboxes or state.holds) and self._must_wait(timer, turn):
@@ -239,6 +241,9 @@ class Turns:
     def admit(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> bool:
         """Return whether a subscription gets a message or signal now. It is held otherwise."""
         arrival = self._make_arrival(receiver, content)
+        if self._state.suspended and receiver.owner.root.suspension:
+            keep_arrival(self._tokens, receiver, arrival)
+            return False
         moments = self._tokens.moments
         moment = moments.get(receiver.owner.root.key)
         # The steps of one tree run at one time.
@@ -254,7 +259,11 @@ class Turns:
 
     def hold(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> None:
         """Hold a message or signal at least until the present steps are done."""
-        self._add_arrival(receiver, self._make_arrival(receiver, content))
+        arrival = self._make_arrival(receiver, content)
+        if receiver.owner.root.suspension:
+            keep_arrival(self._tokens, receiver, arrival)
+            return
+        self._add_arrival(receiver, arrival)
         self.woken[receiver.key] = None
 
     def _add_arrival(self, receiver: Receiver, arrival: Arrival) -> None:
@@ -331,6 +340,9 @@ class Turns:
         if is_own_rival:
             rivals.append(wait)
         blockers = self._find_earlier(wait, turn, rivals)
+        if not blockers and turn[0] <= wait.owner.root.resumed_at:
+            # All that a suspension has kept is at hand, so even unrelated branches can keep their order.
+            blockers = self._find_earlier(wait, turn, list_rivals(wait, with_all_branches=True))
         if has_steps:
             blockers = blockers or self._find_earlier_step(wait, turn[0])
         if not self._is_released(wait) and not (has_steps and _is_last_reminder(wait)):
@@ -398,7 +410,8 @@ class Turns:
             return False
         if self._tokens.budgets.memory_limits.max_growth is not None:
             return False
-        return bool(state.outboxes) or timer.is_held or self._tokens.moments.is_late(timer.due)
+        moments = self._tokens.moments
+        return moments.catches_up(timer.owner, timer.due) or timer.is_held or moments.is_late(timer.due)
 
     def _find_unheard(self, wait: Rival, time: int, rivals: list[Rival]) -> list[int]:
         """Ask the partitions that may still have something earlier for a rival, and return what to wait for."""

@@ -11,6 +11,7 @@ import msgspec
 from flowplane_engine.core.partitioning import FIRST_PARTITION, PARTITION_SHIFT, partition_of_key
 from flowplane_engine.core.records.requests import DeliverMessage, PartitionRequest
 from flowplane_engine.core.waits.backlogs import is_stopped
+from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, Unavailable
 from flowplane_engine.node.exchange.shipments import FLUSH_TOPIC, Shipment, ShipmentReceipt, encode
 
@@ -149,7 +150,9 @@ class ShipmentReceiver:
 
     def _has_remote_backlogs(self) -> bool:
         """Return whether a subscription of another cell is still getting its messages in portions."""
-        moving = self._replica.state.backlogs.keys() - self._facts.reported.stopped_subscriptions
+        state = self._replica.state
+        moving = {key for key, backlog in state.backlogs.items() if not has_full_receiver(state, backlog)}
+        moving -= self._facts.reported.stopped_subscriptions
         return any(partition_of_key(key) not in self._own_partitions for key in moving)
 
     def _follow_leaders(self) -> None:

@@ -77,4 +77,4 @@ async def delete_job_limit(request: GatewayRequest, body: LimitedType) -> JobLim
 
 
 def _describe(job_type: str, limit: JobAmount) -> JobLimit:
-    return {"type": job_type, "concurrent_jobs": limit.concurrent or None, "jobs_per_second": limit.per_second or None}
+    return {"type": job_type, "concurrent_jobs": limit.concurrent or None, "jobs_per_second": limit.per_period or None}

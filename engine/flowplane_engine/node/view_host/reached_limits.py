@@ -10,6 +10,7 @@ import msgspec
 from flowplane_engine.core.limits.share_division import count_room
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records.requests import NO_JOBS, JobAmount
+from flowplane_engine.core.tables.job_shares import SECOND_MS
 from flowplane_engine.protocol.messages import StarvedJobs
 
 if TYPE_CHECKING:
@@ -44,10 +45,12 @@ class ReachedLimits:
             limit = share.grant.limit
             used = [amount for of_cell in cells for amount in of_cell.get(job_type, ())]
             is_full = 0 < limit.concurrent * _NEARLY <= sum(it.concurrent for it in used)
-            is_fast = 0 < limit.per_second * _NEARLY <= sum(it.per_second for it in used)
+            is_fast = 0 < limit.per_period * _NEARLY <= sum(it.per_period for it in used)
             # The reserves of idle cells, and the shares of cells that are down, are never used up.
             is_share_used = node.layout.cells > 1 and any(_uses_share(it, job_type, now) for it in node.list_states())
-            if is_full or is_fast or is_share_used:
+            # A limit by the minute is spread over that minute, so jobs wait for it before it is used up.
+            is_paced = limit.period_ms > SECOND_MS and any(_uses_share(it, job_type, now) for it in node.list_states())
+            if is_full or is_fast or is_share_used or is_paced or limit.is_paused:
                 self._reached_at[job_type, limit] = now
             elif 0 <= now - earlier.get((job_type, limit), 0) < _REMEMBERED_MS:
                 self._reached_at[job_type, limit] = earlier[job_type, limit]
@@ -71,7 +74,7 @@ class ReachedLimits:
         with_share: set[str] = set()
         for state in self._node.list_states():
             for job_type, share in state.job_shares.own.items():
-                if count_room(share.grant.limit, share.grant.allowed):
+                if share.grant.limit.is_paused or count_room(share.grant.limit, share.grant.allowed):
                     with_share.add(job_type)
                 elif job_type in state.ready_jobs:
                     counts[job_type] += state.ready_jobs[job_type].total

@@ -60,13 +60,13 @@ class Workers(Partitions):
 
     def check(self, limit):
         assert len(self.held) <= (limit.concurrent or len(self.held))
-        if limit.per_second and len(self.started) > limit.per_second:
-            assert self.started[-1][0] - self.started[-1 - limit.per_second][0] >= 1000
+        if limit.per_period and len(self.started) > limit.per_period:
+            assert self.started[-1][0] - self.started[-1 - limit.per_period][0] >= limit.period_ms
 
-    def work(self, seconds, job_ms, limit):
-        """Each request takes 20 ms."""
-        for _ in range(seconds * 50):
-            self.now += 20
+    def work(self, seconds, job_ms, limit, step_ms=20):
+        """Each request takes one step."""
+        for _ in range(seconds * 1000 // step_ms):
+            self.now += step_ms
             for key in [key for key, since in self.held.items() if since + job_ms <= self.now]:
                 self.finish(key)
             for partition in self.ids:
@@ -105,7 +105,7 @@ def test_no_order_of_requests_and_crashes_exceeds_a_limit_or_loses_a_share(seed)
     for _ in range(5):
         cluster.take_all()
         cluster.now += 200
-    assert len(cluster.held) == (limit.concurrent or limit.per_second)
+    assert len(cluster.held) == (limit.concurrent or limit.per_period)
 
 
 @pytest.mark.parametrize("busy", [(2,), (1, 2, 3)], ids=["one partition", "all"])
@@ -120,6 +120,37 @@ def test_waiting_work_uses_the_limit_and_no_partition_starves(limit, per_second,
     assert len(cluster.started) >= 0.9 * 12 * per_second
     served = Counter(partition for _, partition in cluster.started)
     assert min(served[partition] for partition in busy) >= len(cluster.started) / 6
+
+
+@pytest.mark.parametrize("busy", [(2,), (1, 2, 3)], ids=["one partition", "all"])
+@pytest.mark.parametrize(("concurrent", "per_minute"), [(0, 1), (0, 30), (2, 10)])
+def test_a_limit_by_the_minute_is_kept_and_used(concurrent, per_minute, busy):
+    limit = JobAmount(concurrent, per_minute, 60_000)
+    cluster = Workers(limit)
+    cluster.fill(per_minute * 4, *busy)
+
+    cluster.work(240, 500, limit, step_ms=500)
+
+    assert len(cluster.started) >= 0.9 * 4 * per_minute
+    assert {partition for _, partition in cluster.started} == set(busy)
+
+
+@pytest.mark.parametrize(("concurrent", "expected"), [(0, 6), (2, 2)])
+def test_a_paused_type_gives_no_jobs_on_any_partition_until_it_is_resumed(concurrent, expected):
+    cluster = Workers(JobAmount(concurrent, is_paused=True))
+    cluster.fill(2, 1, 2, 3)
+    cluster.crash(2)
+    assert not cluster.take_all()
+
+    cluster.set_limit(JobAmount(concurrent))
+
+    assert len(cluster.take_all()) == expected
+
+
+@pytest.mark.parametrize("limit", [JobAmount(is_paused=True), JobAmount(0, 5, 60_000)])
+def test_pauses_and_minutes_wait_for_the_upgrade(limit):
+    with pytest.raises(CommandRejected, match=r"need release 1\.9\.0"):
+        Engine().set_job_limit("pay", limit, 6)
 
 
 def test_the_others_alternate_with_what_long_jobs_leave():

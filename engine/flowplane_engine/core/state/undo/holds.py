@@ -12,7 +12,8 @@ if TYPE_CHECKING:
     from flowplane_engine.core.records.requests import DeliverSignal
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.state.undo.entries import Plan, Undo
-    from flowplane_engine.core.tables.holds import Hold
+    from flowplane_engine.core.tables.holds import Hold, Suspension
+    from flowplane_engine.core.tables.instances import ElementInstance
 
 
 def _plan_timer(state: State, event: e.TimerHeld | e.StepDelayed | e.HoldEnded) -> Undo:
@@ -25,11 +26,11 @@ def _restore_timer(state: State, key: int, hold: Hold | None) -> None:
         timer.is_held = hold is not None
 
 
-def _remove_arrival(state: State, event: e.ArrivalHeld) -> None:
-    if (hold := state.holds.get(event.key)) is not None:
+def _remove_arrival(holder: State | Suspension, event: e.ArrivalHeld | e.ArrivalKept) -> None:
+    if (hold := holder.holds.get(event.key)) is not None:
         hold.arrivals = [arrival for arrival in hold.arrivals if arrival is not event.arrival]
         if not hold.arrivals:
-            del state.holds[event.key]
+            del holder.holds[event.key]
 
 
 def _plan_taking(state: State, event: e.ArrivalTaken) -> Undo:
@@ -81,7 +82,39 @@ def _plan_sharing(state: State, event: e.SharingChanged) -> Undo:
     return call, topics.add if event.topic in topics else topics.discard, event.topic
 
 
+def _plan_suspension(state: State, event: e.InstanceSuspended | e.InstanceResumed) -> Undo:
+    root = state.instances[event.key]
+    holds = {key: state.holds.get(key) for key in event.hold_keys}
+    return _restore_suspension, root, root.suspension, root.resumed_at, holds
+
+
+def _restore_suspension(
+    state: State, root: ElementInstance, suspension: Suspension | None, resumed_at: int, holds: dict[int, Hold | None]
+) -> None:
+    root.resumed_at = resumed_at
+    state.set_suspension(root, suspension)
+    for key, hold in holds.items():
+        restore_entry(state, state.holds, key, hold)
+
+
+def _plan_kept_arrival(state: State, event: e.ArrivalKept) -> Undo:
+    root = state.instances[event.owner_key].root
+    suspension = state.suspended[root.key]
+    return _remove_kept_arrival, root, event, suspension.size, suspension.behind_since
+
+
+def _remove_kept_arrival(state: State, root: ElementInstance, event: e.ArrivalKept, size: int, since: int) -> None:
+    suspension = state.suspended[root.key]
+    _remove_arrival(suspension, event)
+    root.tree_size += size - suspension.size
+    suspension.size = size
+    suspension.behind_since = since
+
+
 PLANS: Final[dict[type[e.Event], Plan]] = {
+    e.InstanceSuspended: _plan_suspension,
+    e.InstanceResumed: _plan_suspension,
+    e.ArrivalKept: _plan_kept_arrival,
     e.TimerHeld: _plan_timer,
     e.StepDelayed: _plan_timer,
     e.HoldEnded: _plan_timer,

@@ -86,7 +86,7 @@ def _undo_leaving(
             root.tree_size += holder.size
     root.tree_size += instance.size
     state.instances[instance.key] = instance
-    state.lock_key(instance)
+    state.index_root(instance)
     parent = instance.parent
     if parent is not None and parent.first_child is not instance and instance.previous_sibling is None:
         parent.insert_child(instance, previous)

@@ -20,6 +20,7 @@ _decode = msgspec.msgpack.Decoder(Union[e.EVENTS]).decode  # noqa: UP007 - made 
 # `JobActivated` is left out for speed: the gateway has checked its worker and its timeout.
 _WITH_OUTSIDE_VALUES: Final = (
     e.ArrivalHeld,
+    e.ArrivalKept,
     e.IncidentRaised,
     e.JobCreated,
     e.JobDeadlineUpdated,

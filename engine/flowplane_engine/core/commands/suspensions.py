@@ -1,0 +1,103 @@
+"""Suspends and resumes instance trees (ADR 64).
+
+A suspended tree takes its holds out of `State.holds`, so that it costs the partition nothing however long it waits.
+When it is resumed, it gives them back, and catches up as it would after an outage (`core.waits.turns`).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.records.events import ArrivalTaken, InstanceResumed, InstanceSuspended
+from flowplane_engine.core.records.requests import DeliverMessage
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
+from flowplane_engine.core.tables.instances import Job, MessageSubscription, Timer
+from flowplane_engine.core.waits.kept_arrivals import report_room
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.holds import Hold, Suspension
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+    from flowplane_engine.core.waits.catching import EventCatcher
+
+
+class Suspensions:
+    """The commands that begin and end a suspension."""
+
+    def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._turns = catcher.turns
+        self._retention = catcher.retention
+
+    def suspend(self, root: ElementInstance) -> bool:
+        """Suspend a tree, and return False if it is suspended already. Raises `CommandRejected`."""
+        state = self._state
+        if root.suspension is not None:
+            return False
+        if root.is_cancelled:
+            reason = f"The instance {root.key} is cancelled, and only waits for its listeners."
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        require_format(self._tokens, OUTAGES_FORMAT, self._tokens.host.find_common_format(), "Suspensions")
+        waits = _list_waits(root)
+        for wait in waits:
+            if isinstance(wait, Timer):
+                # Its due time keeps its place in the order.
+                self._turns.dismiss(wait.key)
+        holds = {wait.key: state.holds[wait.key] for wait in waits if wait.key in state.holds}
+        times = [wait.due for wait in waits if wait.due and not isinstance(wait, Job)]
+        for hold in holds.values():
+            times.append(hold.time)
+            if hold.step is not None:
+                self._turns.steps.forget(hold.step)
+        self._tokens.emit(InstanceSuspended(root.key, state.now, min([state.now, *times]), list(holds)))
+        return True
+
+    def resume(self, root: ElementInstance) -> bool:
+        """Let a tree catch up, and return False if it is not suspended."""
+        suspension = root.suspension
+        if suspension is None:
+            return False
+        self._tokens.emit(InstanceResumed(root.key, self._state.now, list(suspension.holds)))
+        self._retention.note_resumption(suspension.behind_since)
+        self._reopen_subscriptions(root, suspension)
+        for key, hold in sorted(suspension.holds.items(), key=lambda item: item[1].time):
+            if hold.step is not None:
+                self._turns.steps.remember(hold.step)
+            if key not in self._state.waits:
+                self._follow_migration(key, hold)
+                self._tokens.ended_waits.append(key)
+                continue
+            for arrival in hold.arrivals:
+                self._turns.lending.note_arrival(key, arrival)
+            self._turns.woken[key] = None
+        return True
+
+    def discard(self, root: ElementInstance) -> None:
+        """End the suspension of a tree that is about to be cancelled, so that its listeners can run."""
+        if root.suspension is not None:
+            self._tokens.emit(InstanceResumed(root.key, self._state.now))
+
+    def _reopen_subscriptions(self, root: ElementInstance, suspension: Suspension) -> None:
+        if suspension.is_full:
+            for wait in _list_waits(root):
+                if isinstance(wait, MessageSubscription) and not wait.is_once:
+                    report_room(self._tokens, wait)
+
+    def _follow_migration(self, key: int, hold: Hold) -> None:
+        """Give the messages of a replaced subscription to its successor, rather than to any instance that waits."""
+        owner = self._state.instances.get(hold.owner_key)
+        if owner is None or not isinstance(first := hold.arrivals[0].content, DeliverMessage):
+            return
+        topic = first.name, first.correlation_key
+        for wait in owner.waits:
+            if isinstance(wait, MessageSubscription) and (wait.name, wait.correlation_key) == topic:
+                for arrival in list(hold.arrivals):
+                    self._tokens.emit(ArrivalTaken(key))
+                    self._turns.hold(wait, arrival.content)
+                return
+
+
+def _list_waits(root: ElementInstance) -> list[Wait]:
+    return [wait for instance in root.walk() for wait in instance.waits]
