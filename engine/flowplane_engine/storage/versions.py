@@ -31,6 +31,8 @@ _ORIGIN: Final = "origin.json"
 RESTORED_SETTINGS: Final = "restored-settings.json"
 # The same for the erasures in the store, which may be newer than the backup.
 RESTORED_ERASURES: Final = "restored-erasures.json"
+# Marks data that may have erased instances, until the view has erased them again.
+AWAITS_ERASURES: Final = "awaits-erasures"
 # The history that belongs to this version, until the view has taken it.
 RESTORED_HISTORY: Final = "history"
 # A copy of the freeze in the logs, which a node needs before it has read them.
@@ -58,6 +60,7 @@ _ENTRIES: Final = (
     DAMAGE_FOUND,
     RESTORED_SETTINGS,
     RESTORED_ERASURES,
+    AWAITS_ERASURES,
     RESTORED_HISTORY,
 )
 # Data of this release needs no `origin.json` until it is restored or upgraded.

@@ -131,7 +131,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     for other in tables.other_partitions:
         state.received[other.partition] = other.received
         state.outboxes[other.partition] = Outbox(other.sent, deque(other.pending))
-    latest = {}
+    latest: dict[str, int] = {}
     for process in rows.unpack(tables.processes, rows.PROCESSES):
         state.processes.add(process)
         if process.key not in tables.deleted:

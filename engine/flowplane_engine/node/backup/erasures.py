@@ -113,9 +113,19 @@ class ErasureCopy:
 
 
 def _read(file: Path) -> list[Erasure]:
+    return _decode(read_unless_lost(file))
+
+
+def _decode(content: bytes) -> list[Erasure]:
     with suppress(msgspec.MsgspecError, UnicodeError):
-        return msgspec.json.decode(read_unless_lost(file), type=list[Erasure])
+        return msgspec.json.decode(content, type=list[Erasure])
     return []
+
+
+def has_erasures_after(time: int, data: Path, fetched: bytes | None) -> bool:
+    """Return whether data of this time may have something that a node's erasures or the fetched ones have erased."""
+    erasures = _read(data / _LOCAL_FILE) + _decode(fetched or b"")
+    return any(not (it.is_deletion or it.for_cell or 0 < it.clean_at < time) for it in erasures)
 
 
 async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> bytes | None:

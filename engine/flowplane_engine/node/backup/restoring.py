@@ -14,7 +14,7 @@ from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.node.backup.cut import replay_together, select_batches
 from flowplane_engine.node.backup.entries import read_entries
-from flowplane_engine.node.backup.erasures import decrypt_erasures, fetch_own_erasures
+from flowplane_engine.node.backup.erasures import decrypt_erasures, fetch_own_erasures, has_erasures_after
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import Entry, Restored
@@ -33,6 +33,7 @@ from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
 from flowplane_engine.storage.versions import (
     AWAITS_CELLS,
+    AWAITS_ERASURES,
     FREEZE_FILE,
     RESTORED_ERASURES,
     RESTORED_HISTORY,
@@ -214,6 +215,9 @@ async def restore(
             write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[min(replays)].engine.state.freeze))
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
+        restored_time = backup.manifest.until or backup.manifest.taken_at
+        if not is_move and has_erasures_after(restored_time, settings.data, backup.erasures):
+            write_durably(folder.path / AWAITS_ERASURES, b"")
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
             _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states, is_move=is_move)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
@@ -268,6 +272,9 @@ async def restore_erasures(versions: DataVersions, settings: Settings) -> None:
         raise CannotRun(problem, f"The cluster needs its erasures from the backup store, but {reason}.") from None
     if erasures:
         write_privately(settings.data / RESTORED_ERASURES, erasures)
+    # The other cells may know erasures that the store lacks.
+    if settings.layout.cells > 1 or has_erasures_after(0, settings.data, erasures):
+        write_durably(settings.data / AWAITS_ERASURES, b"")
 
 
 async def _load(

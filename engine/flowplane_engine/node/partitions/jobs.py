@@ -70,12 +70,14 @@ class JobDispatcher:
     Attributes:
         own: the workers that wait for this partition alone, while this node leads it.
         shared: the workers that wait for all partitions (`node.partitions.ready_jobs`).
+        awaits_erasures: says whether the partition may have erased instances, so that no job is handed out.
     """
 
     def __init__(self, host: Host) -> None:
         self.own = Waiters(self._request_activation)
         self.shared = Waiters(self._request_activation)
         self.ages = KeyAges()
+        self.awaits_erasures: Callable[[], bool] = lambda: False
         self._host = host
         self._activations: list[JobActivation] = []
         self._loading_seconds = 0.0
@@ -112,7 +114,7 @@ class JobDispatcher:
 
     def can_serve(self, job_type: str) -> bool:
         """See `JobSource`."""
-        return self._host.accepts_commands and self._has_available(job_type)
+        return self._host.accepts_commands and self._has_available(job_type) and not self.awaits_erasures()
 
     def _has_available(self, job_type: str) -> bool:
         state = self._host.engine.state
@@ -200,6 +202,8 @@ class JobDispatcher:
                 self.shared.add(waiter)
 
     def _hand_out_to(self, waiter: Waiter, limit: int, waiters: Waiters) -> None:
+        if self.awaits_erasures():
+            return
         engine = self._host.engine
         request = waiter.request
         handed: list[HandedJob] = []

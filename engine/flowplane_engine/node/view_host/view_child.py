@@ -18,6 +18,7 @@ from flowplane_engine.node.partitions.defects import describe_defects
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
+from flowplane_engine.node.view_host.erasure_hold import ErasureHold
 from flowplane_engine.node.view_host.history_lag import HistoryLag
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.protocol import messages
@@ -120,6 +121,7 @@ class ViewChild:
         self.borrowed_bytes = 0
         self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
+        self.erasure_hold = ErasureHold(node, settings.data, has_view=settings.has_view)
         self.start_process: Callable[[str, socket.socket], ChildProcess] = _start_process
         self._node = node
         self._settings = settings
@@ -333,6 +335,7 @@ class ViewChild:
         progress.sealed_for = node.freeze.sealed_for
         progress.models = stamp_models(node)
         progress.runs_connectors_by_default = self.connector_default.is_on
+        progress.awaits_erasures = self.erasure_hold.is_on()
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
         peers = {node_id: report for node_id, report in node.list_peer_views().items() if report}
         progress.rewritten_erasures = {
@@ -344,11 +347,19 @@ class ViewChild:
         progress.nodes_with_old_data = sorted(nodes_with_old_data)
         return progress
 
+    def follow_erasures(self) -> None:
+        """Begin or end the node's wait for erasures. After a failure of the disk, the next call tries again."""
+        with suppress(OSError):
+            self.erasure_hold.follow(is_view_serving=self.stored.is_serving)
+
     async def _report_once(self, channel: Channel) -> Progress:
         progress = self._describe_progress()
         self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
         self._answered_at = time.monotonic()
         self.lag.follow(self.stored)
+        if progress.awaits_erasures:
+            self.follow_erasures()
+            self.has_news.set()
         if progress.cluster_variables is not None:
             self._sent_variables = progress.cluster_variables
         if self.is_active and self.stored != Stored():

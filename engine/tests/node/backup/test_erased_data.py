@@ -81,13 +81,14 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
         NodeProcess(tmp_path / "new", "--view", "yes", *prefix.restoring(1), environment=SEALING) as node,
         ViewClient(node.port) as client,
     ):
+        jobs = client.take_jobs("pay")
         # Downloads are refused until the view has repeated the erasure, which a busy machine delays.
         statuses = wait_until(lambda: {client.http.get(f"documents/{scan['id']}").status_code} - {503})
         assert statuses == {404}
         assert (client.keys(), client.keys("messages"), len(client.ask("events")["items"])) == ([other], [], 1)
         check_clean(client, node.folder, other)
         assert (client.download({"documentId": "kept"}), client.ask("documents")["total"]) == (SCAN, 1)
-        assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [other]
+        assert [job["processInstanceKey"] for job in jobs + client.take_jobs("pay")] == [other]
 
 
 @pytest.mark.chaos
@@ -156,6 +157,7 @@ def test_a_survivor_that_has_missed_an_erasure_repeats_it(tmp_path, prefix, monk
         decide_to_continue(cluster, 2)
         cluster.start(2)
 
-        cluster.wait_for_views()
-        wait_until(lambda: client.keys() == [other])
+        cluster.wait_until_healthy()
+        assert [job["processInstanceKey"] for job in wait_until(lambda: client.take_jobs("pay"))] == [other]
+        assert client.keys() == [other]
         assert [it["subject"] for it in client.ask("events")["items"]] == ["bob"]

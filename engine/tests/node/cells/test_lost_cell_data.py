@@ -12,6 +12,7 @@ from tests.node.cells.cells import Cells
 from tests.node.cluster.lost_disks import ask_to_continue, decide_to_continue, wait_for_refusal
 from tests.node.process import has_unhandled_failure
 from tests.view.client import ViewClient
+from tests.view.shared_settings.parts import CellClient
 
 pytestmark = pytest.mark.faults
 
@@ -104,6 +105,49 @@ def test_the_history_and_the_settings_go_on_after_each_of_two_losses(tmp_path, h
         assert keys[1] < keys[3] < keys[5] < keys[1] + 2 * MAX_SKIPPED_KEYS
         with ViewClient(cluster.nodes[1].port) as client:
             assert set(map(int, client.keys())) == {*keys[::2], keys[5]}
+
+
+def erase_after_copy(cluster, cell):
+    """Put a cell back to before an erasure, and return the key of its other instance."""
+    cluster.deploy()
+    erased, kept = cluster.create_on(cell), cluster.create_on(cell)
+    cluster.wait_for_views()
+    copy_folders(cluster, cell)
+    cluster.wait_for_views()
+    with CellClient(cluster.nodes[0].port, retries=True) as client:
+        path = "erasures/" + client.change("POST", "erasures", instances=[str(erased)], cancel_running=True)["id"]
+        cluster.wait_until(lambda: client.ask(path)["state"] != "erasing")
+    lose_folders(cluster, cell)
+    return str(kept)
+
+
+@pytest.mark.parametrize("lost", [1, 2])
+def test_an_older_copy_shows_no_erased_instance_to_workers_or_searches(tmp_path, lost):
+    with Cells(tmp_path, "--view", "yes") as cluster:
+        kept = erase_after_copy(cluster, lost)
+
+        continue_cell(cluster, lost)
+
+        with CellClient(cluster.nodes[lost - 1].port, retries=True) as client:
+            jobs = cluster.wait_until(lambda: client.take_jobs("pay"))
+            assert [job["processInstanceKey"] for job in jobs] == [kept]
+            assert client.keys(state="active") == [kept]
+
+
+def test_without_another_cell_only_an_operator_lets_an_older_copy_hand_out_jobs(tmp_path):
+    with Cells(tmp_path, "--view", "yes") as cluster:
+        erase_after_copy(cluster, 2)
+        decide_to_continue(cluster, 1)
+        cluster.kill_cell(1)
+        cluster.start(1)
+        cluster.wait_until(lambda: cluster.nodes[1].status()["state"] == "serving")
+        with CellClient(cluster.nodes[1].port) as client:
+            assert client.take_jobs("pay") == []
+            assert "repeats its erasures" in client.http.get(f"user-tasks/{2 * 2**51 + 1}/form").text
+
+            (cluster.nodes[1].folder / "awaits-erasures").unlink()
+
+            assert len(cluster.wait_until(lambda: client.take_jobs("pay"))) == 2
 
 
 def test_a_first_cell_from_before_a_growth_continues_with_the_added_cell(tmp_path):
