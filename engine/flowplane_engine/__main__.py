@@ -7,8 +7,10 @@ import gc
 import os
 import signal
 import sys
+from dataclasses import replace
 
 from flowplane_engine.node.settings import Settings, read_settings
+from flowplane_engine.node.sleep import handover
 from flowplane_engine.node.startup.data import open_data
 from flowplane_engine.storage.folder import DataFolder, explaining_lacks
 from flowplane_engine.storage.log.program import choose_program
@@ -55,6 +57,9 @@ def _choose_log_server(program: str) -> None:
 
 
 def _serve(settings: Settings, folder: DataFolder) -> None:
+    if handover.notice_wake():
+        # The settings are those of the first start, which may have begun with an empty folder.
+        settings = replace(settings, requires_data=True)
     open_data(folder, settings)
     server = _start_log_server(folder) if settings.cluster is None else None
     # These imports take as long as the log server's startup, so run both in parallel.
@@ -62,7 +67,8 @@ def _serve(settings: Settings, folder: DataFolder) -> None:
 
     from flowplane_engine.node.process import serve  # noqa: PLC0415
 
-    uvloop.run(serve(settings, folder, server))
+    if bedtime := uvloop.run(serve(settings, folder, server)):
+        handover.become_waiter(bedtime, folder)
 
 
 def _start_log_server(folder: DataFolder) -> PrivateLogServer:

@@ -46,6 +46,8 @@ from flowplane_engine.node.routes.load_reports import LoadReports
 from flowplane_engine.node.routes.view_routes import ViewRoutes
 from flowplane_engine.node.server import RpcServer
 from flowplane_engine.node.server.http import HttpService
+from flowplane_engine.node.sleep.dozing import Dozer, WatchedParts
+from flowplane_engine.node.sleep.sleeping import Sleeper
 from flowplane_engine.node.view_host.backup_source import BackupSource
 from flowplane_engine.node.view_host.connector_support import warn_while_off
 from flowplane_engine.node.view_host.host import ViewHost
@@ -72,12 +74,15 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.settings import Settings
+    from flowplane_engine.node.sleep.handover import Bedtime
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.server import PrivateLogServer
 
 logger = logging.getLogger(__name__)
 
 _CUT_OFF_CHECK_SECONDS: Final = 3.0
+_SIGNAL_SECONDS: Final = 0.005
+_STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 
 class NodeParts(NamedTuple):
@@ -97,15 +102,27 @@ class NodeParts(NamedTuple):
     exchange: CellExchange | None
     rotation: KeyRotation
     meter: LoadMeter
+    sleeper: Sleeper | None
 
 
-async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
-    """Run the node until SIGTERM or SIGINT. A single node gets its log server, which is starting already.
+async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> Bedtime | None:
+    """Run the node until SIGTERM or SIGINT, or until it sleeps. A single node's log server is starting already.
 
     Raises:
         CannotRun: it cannot start, or its data cannot be read.
     """
-    await run_parts(connect_parts(settings, folder, log_server, EngineClock()), settings, watch_signals)
+    parts = connect_parts(settings, folder, log_server, EngineClock())
+    received: list[int] = []
+    await run_parts(parts, settings, lambda: watch_signals(received.append))
+    if parts.sleeper is None or parts.sleeper.bedtime is None:
+        return None
+    # A stop must win over a sleep. From here on a signal ends the process, and the loop hands over any earlier one.
+    for number in _STOP_SIGNALS:
+        signal.signal(number, signal.SIG_DFL)
+    # A stalled loop runs a due timer before it reads its signals, so this takes two pauses.
+    await asyncio.sleep(_SIGNAL_SECONDS)
+    await asyncio.sleep(_SIGNAL_SECONDS)
+    return None if received else parts.sleeper.bedtime
 
 
 def connect_parts(
@@ -189,10 +206,26 @@ def connect_parts(
         guard_server(server, sharing.lease, verifier)
     fence = Fence(node, settings)
     archive.on_replaced = fence.ask_now
-    freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
+    port = ClientPort(server, node, settings)
+    freeze = FreezeKeeper(node, port, keeper, settings)
     rotation = KeyRotation(node, settings.sealing_keys, entries, keeper.child)
     status = NodeStatus(node, versions, archiver, view, freeze, access, rotation, meter)
-    management = ManagementServer([*status.routes, *backups.routes, *freeze.routes, *access.routes, *node.routes])
+    sleeper = None
+    if isinstance(node, SingleNode) and cells is None and not settings.is_test:
+        watched = WatchedParts(node, server, verifier, view, keeper, archiver, rotation)
+        sleeper = Sleeper(Dozer(watched, folder.path), port, settings)
+        status.describe_sleep = sleeper.describe
+        http.explain_sleep = sleeper.explain
+    management = ManagementServer(
+        [
+            *(sleeper.routes if sleeper else ()),
+            *status.routes,
+            *backups.routes,
+            *freeze.routes,
+            *access.routes,
+            *node.routes,
+        ]
+    )
     return NodeParts(
         node,
         server,
@@ -208,6 +241,7 @@ def connect_parts(
         cells,
         rotation,
         meter,
+        sleeper,
     )
 
 
@@ -224,7 +258,11 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     fencing = asyncio.create_task(fence.run())
     linking = [asyncio.create_task(exchange.run())] if exchange else []
     stopped = watch_stop()
-    for task in (running, listening, fencing, *linking):
+    sleeping = []
+    if parts.sleeper:
+        parts.sleeper.stop_node = stopped.set
+        sleeping.append(asyncio.create_task(parts.sleeper.run()))
+    for task in (running, listening, fencing, *linking, *sleeping):
         task.add_done_callback(lambda _: stopped.set())
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
@@ -232,22 +270,18 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     telling = asyncio.create_task(sharing.run())
     rotating = asyncio.create_task(parts.rotation.run())
     measuring = asyncio.create_task(parts.meter.run())
-    collecting = asyncio.create_task(collect_regularly())
-    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
+    collecting = asyncio.create_task(collect_regularly(lambda: node.is_dozing))
+    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held, node.pause_checks))
     try:
         await stopped.wait()
-        for task in (fencing, listening, *linking):
+        for task in (fencing, listening, *linking, *sleeping):
             if task.done():
                 task.result()
     finally:
-        listening.cancel()
-        fencing.cancel()
+        for task in (listening, fencing, releasing, collecting, rotating, measuring, *sleeping):
+            task.cancel()
         if node.replaced_by:
             viewing.cancel()
-        releasing.cancel()
-        collecting.cancel()
-        rotating.cancel()
-        measuring.cancel()
         node.end_job_waits()
         await server.stop(GRACE_SECONDS)
         viewing.cancel()
@@ -255,7 +289,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
         telling.cancel()
         await asyncio.wait([viewing, copying])
         backups.cancel()
-        stopping = [archiver.stop()]
+        stopping = [archiver.stop(is_for_sleep=bool(parts.sleeper and parts.sleeper.bedtime))]
         if not node.replaced_by:
             stopping.append(erasures.finish())
         await asyncio.gather(*stopping)
@@ -307,11 +341,16 @@ async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
             node.ready_jobs.end_current_waits()
 
 
-def watch_signals() -> asyncio.Event:
+def watch_signals(on_signal: Callable[[int], None] = lambda _: None) -> asyncio.Event:
     """Return an event that a stop signal sets."""
     stopped = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stopped.set)
+
+    def stop(number: int) -> None:
+        on_signal(number)
+        stopped.set()
+
+    for number in _STOP_SIGNALS:
+        asyncio.get_running_loop().add_signal_handler(number, stop, number)
     return stopped
 
 

@@ -103,6 +103,7 @@ class Settings:
     prefetch: int | None
     sealed_for: int
     placement: int | None
+    pod_uid: str
     owner_url: str
     requires_data: bool
     is_new_cell: bool
@@ -222,6 +223,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=parse_number)
     add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=parse_count)
     add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=parse_count, default="0")
+    add("pod-uid", "ID", "the id of this node's pod, which its region removes for a sleep (none)")
     add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=parse_count)
     add("owner-url", "URL", "where else to ask for the number in PREFIX/owner", type=parse_url)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=parse_yes, default="no")
@@ -317,6 +319,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         prefetch=args.prefetch,
         sealed_for=args.sealed_for,
         placement=args.placement,
+        pod_uid=args.pod_uid or "",
         owner_url=args.owner_url or "",
         requires_data=args.require_data,
         is_new_cell=args.new_cell,

@@ -12,6 +12,7 @@ import msgspec
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.protocol.cells import CellMap, RowWindow
 from flowplane_engine.protocol.connectors import ReadModels
+from flowplane_engine.protocol.duties import Visit
 from flowplane_engine.protocol.entries import Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
@@ -198,6 +199,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         at_limit: the job types whose limits are used up.
         defects: by partition.
         cluster_variables: None if the view has them already.
+        earlier_visits: the workers from the time before the view's start.
     """
 
     now: int
@@ -228,6 +230,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     defects: dict[int, Defect] = {}
     cluster_variables: list[ClusterVariable] | None = None
     cells: CellMap = CellMap()
+    earlier_visits: list[Visit] = []
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -282,6 +285,12 @@ class Presence(msgspec.Struct, tag="Sightings"):
     """The job types and names of the workers that have just asked a node for jobs."""
 
     workers: list[tuple[str, str]]
+    progress: Progress | None = None
+
+
+class ReadDuty(msgspec.Struct, tag="ReadDuty"):
+    """Asks the view for its `Duty`."""
+
     progress: Progress | None = None
 
 
@@ -390,7 +399,7 @@ class Response(msgspec.Struct):
 
 encode = msgspec.msgpack.Encoder().encode
 NodeRequest: TypeAlias = (
-    Progress | Presence | ClientRequest | InboundRequest | Appended | ReadCheckpoint | ReadSenderKeys
+    Progress | Presence | ClientRequest | InboundRequest | Appended | ReadCheckpoint | ReadSenderKeys | ReadDuty
 )
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode

@@ -63,6 +63,7 @@ class DataFolder:
         self.last_records: dict[int, LastRecord] = {}
         self.path = path
         self.log = path / "log"
+        self.locks: list[int] = []
 
     @property
     def last_positions(self) -> dict[int, int]:
@@ -122,6 +123,7 @@ class DataFolder:
         while True:
             with suppress(BlockingIOError):
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                self.locks.append(file)
                 return file
             if time.monotonic() >= deadline:
                 raise CannotRun(Problem.FOLDER_IN_USE, f"Another node uses the folder {self.path}.")

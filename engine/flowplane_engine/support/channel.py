@@ -100,6 +100,11 @@ class Channel:
         """Wait for the replies that are being prepared."""
         await self._replying.wait(seconds)
 
+    def abandon(self) -> None:
+        """Take no further request, and give up the replies that are being prepared."""
+        self.receiving.cancel()
+        self._replying.cancel()
+
     def _send(self, number: int, content: bytes, *, is_reply: bool) -> None:
         if not self._writer.is_closing():
             # With TLS, each piece would be a record of its own, which both ends pay for.

@@ -18,10 +18,13 @@ class Idling:
 
     Attributes:
         listeners: called after `is_on` has changed.
+        after_seconds: how long work must be over before the node may idle.
     """
 
     def __init__(self) -> None:
         self.listeners: list[Callable[[], None]] = []
+        self.after_seconds = IDLE_AFTER_SECONDS
+        self.tick_seconds = IDLE_TICK_SECONDS
         self._worked_at = monotonic()
         self._timer: asyncio.TimerHandle | None = None
         self._ticked = asyncio.Event()
@@ -34,7 +37,7 @@ class Idling:
     @property
     def is_possible(self) -> bool:
         """Whether no work was noted lately."""
-        return monotonic() - self._worked_at >= IDLE_AFTER_SECONDS
+        return monotonic() - self._worked_at >= self.after_seconds
 
     def note_work(self) -> None:
         """End all idle pauses, and do not idle for a while."""
@@ -64,8 +67,13 @@ class Idling:
             if self.is_on:
                 await self._ticked.wait()
 
+    async def wait_for_work(self) -> None:
+        """Return when the node does not idle."""
+        while self.is_on:
+            await self._ticked.wait()
+
     def _tick(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(IDLE_TICK_SECONDS, self._tick)
+        self._timer = asyncio.get_running_loop().call_later(self.tick_seconds, self._tick)
         self._end_pauses()
 
     def _end_pauses(self) -> None:

@@ -34,6 +34,11 @@ class BackgroundTasks:
         task.add_done_callback(self._tasks.discard)
         return task
 
+    def cancel(self) -> None:
+        """Cancel the tasks that are running now."""
+        for task in self._tasks:
+            task.cancel()
+
     async def wait(self, seconds: float) -> None:
         """Wait for the tasks that are running now."""
         if self._tasks:

@@ -15,6 +15,7 @@ from flowplane_engine.core.records.freeze import FROZEN_REASON
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import Models, ReadModels
+from flowplane_engine.protocol.duties import Duty, Obstacle, Visit
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.protocol.refusals import Refused
@@ -27,6 +28,7 @@ from flowplane_engine.view.cell_parts import name_missing_cells
 from flowplane_engine.view.destinations.traces.export import find_tracing
 from flowplane_engine.view.disk_use import delete_expired, end_disk_shortage, is_disk_short, keep_within_limit
 from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
+from flowplane_engine.view.duties import find_duty
 from flowplane_engine.view.history.aggregates import store_presence
 from flowplane_engine.view.history.follower import MIN_SPARE_BYTES, ViewState
 from flowplane_engine.view.history.losses import list_losses
@@ -70,6 +72,7 @@ class ViewProcess:
 
     def __init__(self, settings: messages.ViewSettings) -> None:
         self._settings = settings
+        self._is_keeping_up = False
         self._quiet_for = 0
 
     async def run(self, connection: socket.socket) -> None:
@@ -96,6 +99,7 @@ class ViewProcess:
         )
         await view.erasures.prepare()
         view.follower.follow(self._progress)
+        self._store_visits(self._progress.earlier_visits)
         self._started.set_result(view)
         following = view.follower.run(), view.exports.run(), view.monitors.run()
         await asyncio.gather(*following, self._keep_up(view), self._stand_by(), self._follow_freeze(view))
@@ -227,7 +231,7 @@ class ViewProcess:
             case Presence():
                 progress = self._follow(request.progress)
                 await self._started
-                self._store_presence(request, progress)
+                self._store_visits([Visit(*worker, progress.now, progress.now) for worker in request.workers])
                 return messages.encode(Response(HTTPStatus.OK))
             case messages.InboundRequest():
                 self._follow(request.progress)
@@ -238,10 +242,21 @@ class ViewProcess:
                 keys = self._started.result().sender_keys
                 keys.revoke_below(request.revoked_below_version)
                 return messages.encode(keys.list_digests())
+            case messages.ReadDuty():
+                self._follow(request.progress)
+                return messages.encode(await self._find_duty(await self._started))
             case Appended():
                 return messages.encode(await count_events(await self._started, request))
         assert isinstance(request, ClientRequest)
         return messages.encode(await self._serve(request, self._follow(request.progress)))
+
+    async def _find_duty(self, view: View) -> Duty:
+        if self._is_keeping_up or not self._is_active.is_set():
+            return Duty(Obstacle.HISTORY)
+        await view.connectors.refresh()
+        view.exports.note_progress()
+        await self._replicator.confirm()
+        return find_duty(view)
 
     def _report(self, view: View) -> Stored:
         follower = view.follower
@@ -357,18 +372,20 @@ class ViewProcess:
         appended.record = record
         return appended
 
-    def _store_presence(self, presence: Presence, progress: Progress) -> None:
-        if progress.spare_bytes >= MIN_SPARE_BYTES:
+    def _store_visits(self, visits: list[Visit]) -> None:
+        if visits and self._progress.spare_bytes >= MIN_SPARE_BYTES:
             with transaction(self._database):
-                for job_type, name in presence.workers:
-                    store_presence(self._database, job_type, name, progress.now, progress.now)
+                for visit in visits:
+                    store_presence(self._database, *visit)
 
     async def _keep_up(self, view: View) -> None:
         rounds = 0
         periods = view.retention.periods
         short_rounds = 0
         while True:
+            self._is_keeping_up = False
             await asyncio.sleep(_UPKEEP_SECONDS)
+            self._is_keeping_up = True
             # This comes first, so that no instance expires before it is in its split.
             await _run_in_steps(view.performance.catch_up())
             now = view.retention_time

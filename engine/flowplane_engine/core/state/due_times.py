@@ -41,6 +41,15 @@ class DueTimes:
             return None
         return first[0]
 
+    def drop_outdated(self) -> None:
+        """Remove the first entries until one still holds, so that `first` is not too early."""
+        while self._heap:
+            due, key = self._heap[0]
+            wait = self._waits.get(key)
+            if key in self._messages or (wait is not None and 0 < wait.due <= due):
+                return
+            heapq.heappop(self._heap)
+
     def has_before(self, time: int) -> bool:
         """Return whether anything in memory may be due before a time."""
         return bool(self._heap) and self._heap[0][0] < time

@@ -47,10 +47,14 @@ class Archiver:
     """Archives the logs of all partitions while this node leads the first one.
 
     In each further cell, the leader of its lowest partition only counts, and reports when a cell is missing.
+
+    Attributes:
+        has_everything: set while the node dozes with nothing left to archive, so that its log server can stay off.
     """
 
     def __init__(self, archive: CellArchive, writer: BackupWriter, interval_seconds: int) -> None:
         """Hold the logs until they are archived. With an interval of 0, do nothing."""
+        self.has_everything = False
         self._cell = archive
         self._node = archive.node
         self._coordinator = writer.coordinator
@@ -87,6 +91,15 @@ class Archiver:
             ],
         }
 
+    @property
+    def is_writing(self) -> bool:
+        """Whether a backup or a restore point is being written."""
+        return self._cell.writing.locked()
+
+    async def check_everything(self) -> bool:
+        """Return whether nothing waits to be archived."""
+        return not self._interval_ms or await self._find_own_ends() is not None
+
     async def find_archived_ends(self) -> list[int] | None:
         """Return each partition's last position if all that was acknowledged so far is archived, and else None."""
         if self._coordinator:
@@ -115,7 +128,7 @@ class Archiver:
             self._running = asyncio.create_task(self._run())
             self._counting = asyncio.create_task(self._keep_counting())
 
-    async def stop(self) -> None:
+    async def stop(self, *, is_for_sleep: bool = False) -> None:
         """Archive the rest, because the data may never be opened again.
 
         Every node does so: when a whole cluster stops, the slowest node no longer has a log to read.
@@ -126,6 +139,9 @@ class Archiver:
         for task in tasks:
             task.cancel()
         await asyncio.wait(tasks)
+        if is_for_sleep and self.has_everything:
+            # A client may be waiting already.
+            return
         deadline = monotonic() + STOP_SECONDS
         if self._node.is_ready and not self._node.is_held and self._cell.list_replicas():
             now = read_wall_ms()
@@ -204,8 +220,9 @@ class Archiver:
         is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
         is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
         is_due = is_due or bool(self._growth and self._growth.is_needed)
-        with suppress(RequestFailed):
-            is_due = is_due or await self._cell.find_unwritten_change() is not None
+        if not is_due and not self.has_everything:
+            with suppress(RequestFailed):
+                is_due = await self._cell.find_unwritten_change() is not None
         if self._coordinator:
             is_due = is_due or await self._coordinator.find_archived_ends() is None
         if is_due:

@@ -19,7 +19,7 @@ from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.file_errors import read_unless_lost
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
     from pathlib import Path
 
     from flowplane_engine.node.backup.contents import Chain
@@ -70,14 +70,16 @@ class ErasureCopy:
             erasure.clean_at > clean_at or (counts_unfinished and not erasure.clean_at) for erasure in _read(self._file)
         )
 
-    async def run(self, is_active: Callable[[], bool]) -> None:
+    async def run(
+        self, is_active: Callable[[], bool], pause: Callable[[float], Awaitable[None]] = asyncio.sleep
+    ) -> None:
         """Run until this is cancelled."""
         while self._settings.store is not None:
             self._was_active = is_active()
             failure = None
             if self._was_active:
                 failure = await run_transfer("erasure_copy", self._upload())
-            await asyncio.sleep(_RETRY_SECONDS if failure else _POLL_SECONDS)
+            await pause(_RETRY_SECONDS if failure else _POLL_SECONDS)
 
     async def finish(self) -> None:
         """Upload the last change, because the data may never be opened again."""

@@ -85,7 +85,7 @@ class LoadMeter:
         try:
             while True:
                 for _ in range(_SAMPLES_BETWEEN_SAVES):
-                    await asyncio.sleep(SAMPLE_SECONDS)
+                    await self._node.pause_checks(SAMPLE_SECONDS)
                     totals = self._read_totals()
                     self._add_sample(_Totals(*map(sub, totals, before)))
                     before = totals

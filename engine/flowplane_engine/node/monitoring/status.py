@@ -21,6 +21,8 @@ from flowplane_engine.storage.usage import count_started
 from flowplane_engine.support.process_use import describe_use
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.audit.access_routes import AccessRoutes
     from flowplane_engine.node.backup.archiving import Archiver
@@ -49,6 +51,7 @@ class NodeStatus:
         rotation: KeyRotation,
         meter: LoadMeter,
     ) -> None:
+        self.describe_sleep: Callable[[], dict[str, Any]] = dict
         self._meter = meter
         self._rotation = rotation
         self._freeze = freeze
@@ -139,6 +142,7 @@ class NodeStatus:
             **self._freeze.describe(),
             **self._access.describe(),
             **self._rotation.describe(),
+            **self.describe_sleep(),
         }
 
     async def _get_usage(self, _: Query) -> HttpResponse:

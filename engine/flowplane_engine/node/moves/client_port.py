@@ -21,11 +21,12 @@ _POLL_SECONDS: Final = 0.05
 
 
 class ClientPort:
-    """Opens and closes the server's listener."""
+    """Opens and closes the server's listener. While it `is_withheld` for a sleep, even an open port has none."""
 
     def __init__(self, server: RpcServer, node: Node, settings: Settings) -> None:
         """Raises `CannotRun`."""
         self.is_open = False
+        self.is_withheld = False
         self._server = server
         self._node = node
         self._settings = settings
@@ -35,6 +36,9 @@ class ClientPort:
 
     async def open(self) -> None:
         """Listen, or raise `CannotRun`."""
+        if self.is_withheld:
+            self.is_open = True
+            return
         server = self._server
         settings = self._settings
         listen = settings.listen
@@ -64,6 +68,18 @@ class ClientPort:
                 replica.partition.end_waits(Unavailable("The cluster is moving. The call may have taken effect."))
         self.is_open = False
         logger.info("listener_closed")
+
+    async def withhold(self) -> None:
+        """Refuse connections, so that the region's edge holds them for the next pod."""
+        self.is_withheld = True
+        await self._server.stop(GRACE_SECONDS)
+
+    async def release(self) -> None:
+        """Undo `withhold`. Raises `CannotRun`."""
+        self.is_withheld = False
+        self._server.resume_accepting()
+        if self.is_open:
+            await self.open()
 
     def _publish_address(self) -> None:
         address = self._settings.advertise or self._settings.listen

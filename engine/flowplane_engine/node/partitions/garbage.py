@@ -10,6 +10,7 @@ import asyncio
 import gc
 import sys
 import time
+from collections.abc import Callable
 from typing import Final
 
 from flowplane_engine.node.partitions.capacity import return_free_memory
@@ -21,9 +22,10 @@ _MAX_OBJECTS: Final = 2_000_000
 # Full collections take at most this share of the time.
 _MAX_SHARE: Final = 0.001
 _YOUNG_GENERATIONS: Final = 1
+_DOZING_DELAY_SECONDS: Final = 1800
 
 
-async def collect_regularly() -> None:
+async def collect_regularly(is_dozing: Callable[[], bool] = bool) -> None:
     """Collect garbage until this is cancelled."""
     full_due_at = 0.0
     while True:
@@ -32,7 +34,9 @@ async def collect_regularly() -> None:
         if not gc.isenabled():
             continue
         began_at = time.monotonic()
-        if began_at >= full_due_at and sys.getallocatedblocks() <= _MAX_OBJECTS:
+        # A dozing node makes little garbage, and a collection each minute would be most of its CPU time.
+        delay = _DOZING_DELAY_SECONDS if is_dozing() else 0
+        if began_at >= full_due_at + delay and sys.getallocatedblocks() <= _MAX_OBJECTS:
             gc.collect()
             full_due_at = began_at + (time.monotonic() - began_at) / _MAX_SHARE
         else:

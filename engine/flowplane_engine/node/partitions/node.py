@@ -65,7 +65,7 @@ class Node(ABC):
         first_replica: the cell's lowest partition. Like every partition, it has the definitions and controls.
         postponed_partitions: those that are not added yet, and whose logs wait for a missing log server. They have no
             data and no leader, and the node serves without them.
-        idling: only the nodes of a cluster idle, because a single node has few regular checks.
+        idling: a single node idles only while it dozes (`node.sleep`).
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
@@ -193,6 +193,18 @@ class Node(ABC):
     def is_held(self) -> bool:
         """Whether this node is frozen for a move, or has been replaced by a copy that runs elsewhere."""
         return bool(self.freeze.sealed_for or self.replaced_by)
+
+    @property
+    def is_dozing(self) -> bool:
+        """Whether this is a single node that has stopped its view for lack of work."""
+        return self.idling.is_on and not self.layout.is_cluster
+
+    async def pause_checks(self, seconds: float) -> None:
+        """Wait between two checks that only a dozing node may space out."""
+        if self.is_dozing:
+            await self.idling.pause(seconds)
+        else:
+            await asyncio.sleep(seconds)
 
     # For the gateway --------------------------------------------------------------------------------------------------
 

@@ -105,6 +105,17 @@ class SingleNode(Node):
         except (LogDamaged, LogUnavailable, OSError) as error:
             raise RequestFailed(type(error).__name__) from error
 
+    async def rest_log_server(self) -> None:
+        """See `PrivateLogs.rest`."""
+        await self._logs.rest()
+
+    def find_next_due(self) -> int | None:
+        """Return the engine's time at which a partition next has work of its own."""
+        for state in self.list_states():
+            state.due.drop_outdated()
+        times = (replica.partition.engine.next_due() for replica in self.replicas.values())
+        return min((time for time in times if time is not None), default=None)
+
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""
         if self.replicas[partition].partition.is_leading:

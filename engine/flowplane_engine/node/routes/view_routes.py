@@ -44,6 +44,7 @@ class ViewRoutes:
         otherwise: HttpService,
     ) -> None:
         """`read_scopes` checks the authorization header; None allows all."""
+        self.explain_sleep: Callable[[], dict[str, object]] = dict
         self._view = view
         self._controls = controls
         self._topology = topology
@@ -57,6 +58,7 @@ class ViewRoutes:
         route = Router[bytes](process=Process.NODE, scopes=None, credential_needs=Scope.READ, spread=Spread.OWN_CELL)
         route.add("GET", "nodes", self._list_nodes, since=Since("1.5.0"))
         route.add("GET", "archive", self._describe_archive, since=Since("1.7.0"))
+        route.add("GET", "sleep", self._describe_sleep, since=Since("1.9.0"), scopes=(Scope.READ,))
         self._table = RouteTable(Dialect.VIEW, route.routes)
 
     def route(self, head: HttpHead) -> Responder:
@@ -87,6 +89,9 @@ class ViewRoutes:
     async def _describe_archive(self, _body: bytes) -> HttpResponse:
         response = {"archived_ends": await self._find_archived_ends()}
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode(response), headers=NO_STORE)
+
+    async def _describe_sleep(self, _body: bytes) -> HttpResponse:
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(self.explain_sleep()), headers=NO_STORE)
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method

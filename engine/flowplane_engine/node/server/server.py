@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import select
 import socket
+import time
 from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Final
@@ -28,7 +30,13 @@ _CLOSE_TIMEOUT_SECONDS: Final = 2.0
 
 
 class RpcServer:
-    """Serves methods by their paths, such as `/gateway_protocol.Gateway/Topology`, and a service for other requests."""
+    """Serves methods by their paths, such as `/gateway_protocol.Gateway/Topology`, and a service for other requests.
+
+    Attributes:
+        inherited_listener: `start` uses this socket instead of a new one.
+        is_accepting: while this is off, new clients wait in the system's queue.
+        accepted_at: when the last client connected, in seconds since 1970.
+    """
 
     def __init__(
         self,
@@ -38,6 +46,9 @@ class RpcServer:
         limits: Limits = Limits(),  # noqa: B008 - immutable
     ) -> None:
         self.port = 0
+        self.inherited_listener: socket.socket | None = None
+        self.is_accepting = True
+        self.accepted_at = 0.0
         self.methods = methods
         self.service = service
         self.find_wait: FindWait = lambda: None
@@ -68,7 +79,10 @@ class RpcServer:
         # A name can resolve to several addresses; a server has one.
         found = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
         family, _, _, _, address = found[0]
-        self._listener = socket.create_server(address, family=family, backlog=_BACKLOG, reuse_port=shares_port)
+        self._listener = self.inherited_listener or socket.create_server(
+            address, family=family, backlog=_BACKLOG, reuse_port=shares_port
+        )
+        self.inherited_listener = None
         self._listener.setblocking(False)
         # Small responses would otherwise wait for more; connections inherit this.
         self._listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -81,8 +95,8 @@ class RpcServer:
             return
         listener = self._listener
         self._listener = None
-        self._accepting.cancel()
-        await asyncio.wait([self._accepting])
+        if self._accepting.cancel():
+            await asyncio.wait([self._accepting])
         listener.close()
         # A task that is cancelled before it begins would not clean up.
         await asyncio.sleep(0)
@@ -94,6 +108,49 @@ class RpcServer:
                 connection.close_now()
             if not await self._wait_until_empty(_CLOSE_TIMEOUT_SECONDS):
                 LOG.warning("Stopped with %d connections whose handlers still run.", len(self._connections))
+
+    @property
+    def is_listening(self) -> bool:
+        """Whether it has started, and has not begun to stop."""
+        return self._listener is not None
+
+    @property
+    def has_connections(self) -> bool:
+        """Whether any client is connected, if only for its handshake."""
+        return bool(self._connections)
+
+    @property
+    def has_queued_clients(self) -> bool:
+        """Whether a client waits to be accepted."""
+        queue = select.poll()
+        if self._listener is not None:
+            queue.register(self._listener, select.POLLIN)
+        return bool(queue.poll(0))
+
+    async def pause_accepting(self, leaving_seconds: float) -> None:
+        """Leave new clients in the queue, and give the connected ones some time to leave. No client is dropped."""
+        if self._listener is None or self._accepting is None:
+            return
+        self.is_accepting = False
+        asyncio.get_running_loop().remove_reader(self._listener)
+        # The loop may have accepted a client that the task has not seen yet. Cancelling it now would lose that one.
+        await asyncio.sleep(0)
+        self._accepting.cancel()
+        await asyncio.wait([self._accepting])
+        await self._wait_until_empty(leaving_seconds)
+
+    def resume_accepting(self) -> None:
+        """Take the clients from the queue."""
+        self.is_accepting = True
+        if self._listener is not None and self._accepting is not None and self._accepting.done():
+            self._accepting = asyncio.create_task(self._accept(self._listener))
+
+    def take_listener(self) -> int:
+        """Give up the socket of a server that is paused and empty, and return its descriptor."""
+        assert self._listener is not None
+        descriptor = self._listener.detach()
+        self._listener = None
+        return descriptor
 
     def drain_connections(self) -> None:
         """Have the connected clients use new connections for their next calls. Calls in progress continue."""
@@ -115,7 +172,7 @@ class RpcServer:
 
     async def _accept(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
-        while True:
+        while self.is_accepting:
             try:
                 client, _ = await loop.sock_accept(listener)
             except ConnectionError:
@@ -130,6 +187,7 @@ class RpcServer:
                     LOG.warning("Refusing connections, since there are %d.", len(self._connections))
                 self._is_full = True
                 continue
+            self.accepted_at = time.time()
             self._is_full = False
             connection = Connection(
                 self.methods,

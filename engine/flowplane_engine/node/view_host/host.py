@@ -31,6 +31,8 @@ from flowplane_engine.support.tasks import BackgroundTasks
 from flowplane_engine.support.timeouts import timeout_unless
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.node.gateway.access.audiences import Audiences
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
@@ -48,12 +50,21 @@ _read_counted = msgspec.msgpack.Decoder(Counted).decode
 
 
 class ViewHost:
-    """The cluster's view, as this node's clients see it."""
+    """The cluster's view, as this node's clients see it.
+
+    Attributes:
+        intercept: sees each client's request first, and may answer it.
+        on_workers: is told regularly which workers have asked for jobs.
+        open_calls: how many requests wait for this node's own view.
+    """
 
     def __init__(
         self, node: Node, keeper: ViewKeeper, events: EventLog, *, has_view: bool, audiences: Audiences
     ) -> None:
         self.presence = WorkerPresence()
+        self.intercept: Callable[[ClientRequest], Response | None] = lambda _: None
+        self.on_workers: Callable[[list[tuple[str, str]]], None] = lambda _: None
+        self.open_calls = 0
         self._node = node
         self._keeper = keeper
         self._has_view = has_view
@@ -100,6 +111,8 @@ class ViewHost:
             raise Refused(messages.NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
         call.token_version = self.audiences.current_version
         call.revoked_below_version = self.audiences.revoked_below_version
+        if response := self.intercept(call):
+            return response
         if self._relay is not None:
             return await self._relay.ask(call, _choose_patience(call, 2 * RESPONSE_SECONDS) + 1)
         try:
@@ -266,8 +279,12 @@ class ViewHost:
         seconds = _choose_patience(request, RESPONSE_SECONDS)
         if node_id == self._node.layout.node_id:
             self._keeper.wake()
-            async with asyncio.timeout(seconds), timeout_unless(self._is_view_working, RESPONSE_SECONDS):
-                return await self._keeper.child.call(request, time.monotonic() + RESPONSE_SECONDS - 1)
+            self.open_calls += 1
+            try:
+                async with asyncio.timeout(seconds), timeout_unless(self._is_view_working, RESPONSE_SECONDS):
+                    return await self._keeper.child.call(request, time.monotonic() + RESPONSE_SECONDS - 1)
+            finally:
+                self.open_calls -= 1
         if content := await self._node.call_view(node_id, messages.encode(request), seconds + 1):
             return content
         raise Unavailable("The history has not answered its own node.")
@@ -291,8 +308,10 @@ class ViewHost:
         """Tell every view, so that a standby knows the workers when it takes over."""
         telling = BackgroundTasks()
         while True:
-            await asyncio.sleep(messages.PRESENCE_SECONDS)
-            if workers := self.presence.take():
+            await self._node.pause_checks(messages.PRESENCE_SECONDS)
+            workers = self.presence.take()
+            self.on_workers(workers)
+            if workers and not self._node.is_dozing:
                 for node_id in range(self._node.layout.replicas):
                     telling.start(self._tell(node_id, Presence(workers)))
             # A worker at any node gets the jobs of all cells.

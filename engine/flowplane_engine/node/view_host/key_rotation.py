@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -39,16 +38,21 @@ class KeyRotation:
             return {"sealing_key_ids": None}
         return {"sealing_key_ids": sorted(key_id.hex() for key_id in self._needed - self._keys.fallback_ids)}
 
+    @property
+    def is_pending(self) -> bool:
+        """Whether the replicated settings may still need another key than the first."""
+        return self._keys.file is not None and (self._kept is not None or self._needed != {self._cipher.key_id})
+
     async def run(self) -> None:
         """Run until this is cancelled."""
         while self._keys.file is not None:
             earlier = self._kept or self._cipher.key_ids
             if self._keys.reload():
                 self._kept = earlier & self._cipher.key_ids
-            if self._kept is not None or self._needed != {self._cipher.key_id}:
+            if self.is_pending:
                 with suppress(RequestFailed):
                     await self._follow()
-            await asyncio.sleep(_POLL_SECONDS)
+            await self._node.pause_checks(_POLL_SECONDS)
 
     async def _follow(self) -> None:
         stored = await self._entries.list_key_ids()

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.server.http import HttpService
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
+    from flowplane_engine.protocol.duties import Visit
     from flowplane_engine.storage.versions import Origin
 
 # Under load the view stores this much of the log in one transaction.
@@ -106,6 +107,8 @@ class ViewChild:
         stored: its last report.
         is_active: it is the active view. It becomes a standby again only when its process ends.
         borrowed_bytes: disk space that a checkpoint takes for a moment. The view must not delete history for it.
+        is_dozing: it was stopped for lack of work, so its last report still holds.
+        earlier_visits: see `Progress`.
         ask_cell: passes its request on to another cell's view.
     """
 
@@ -119,6 +122,8 @@ class ViewChild:
         self.has_peer_with_room = False
         self.keeps_old_data = False
         self.borrowed_bytes = 0
+        self.is_dozing = False
+        self.earlier_visits: list[Visit] = []
         self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
         self.erasure_hold = ErasureHold(node, settings.data, has_view=settings.has_view)
@@ -169,7 +174,9 @@ class ViewChild:
         return CellMap(layout.cell, tuple(cells), layout.cell_size, layout.first_node)
 
     async def call(
-        self, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys, deadline: float
+        self,
+        request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys | messages.ReadDuty,
+        deadline: float,
     ) -> bytes:
         """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
         if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.needs_latest):
@@ -202,8 +209,20 @@ class ViewChild:
         if process is not None:
             process.kill()
 
+    def doze(self) -> None:
+        """Like `stop`, but calls wait for the next process from now on."""
+        if self._channel is not None:
+            self.is_dozing = True
+            # The connectors' open poll would take a job that nobody works on.
+            self._channel.abandon()
+            self._channel = None
+            self._is_connected.clear()
+            self.stop()
+
     async def run(self, generation: int) -> None:
         """Run the process until `stop`. Raises `ChannelClosed` if it dies, and `TimeoutError` if it hangs."""
+        self.is_dozing = False
+        self.stored = Stored()
         self._sent_variables = None
         ours, theirs = socket.socketpair()
         with ours, theirs:
@@ -219,8 +238,9 @@ class ViewChild:
                     raise
             finally:
                 self._channel = None
-                self.stored = Stored()
-                self.lag.follow(self.stored)
+                if not self.is_dozing:
+                    self.stored = Stored()
+                self.lag.follow(Stored())
                 self._is_connected.clear()
                 self.stop()
                 await asyncio.to_thread(process.wait)
@@ -327,6 +347,7 @@ class ViewChild:
                 progress.stopped[key] = state.instances[key].element.id
         progress.events = self._services.events.head
         progress.cells = self.map_cells()
+        progress.earlier_visits = self.earlier_visits
         progress.is_idle = node.idling.is_on
         progress.is_active = self.is_active
         progress.has_current_standby = self.has_current_standby
@@ -372,10 +393,13 @@ class ViewChild:
             self._asked_at = time.monotonic()
             async with asyncio.timeout(_SILENCE_SECONDS):
                 progress = await self._report_once(channel)
+            if self.is_dozing:
+                return
             self._channel = channel
             self._asked_at = None
             self._is_connected.set()
             if self.stored != Stored():
+                self.earlier_visits = []
                 for replica in self._node.replicas.values():
                     replica.snapshotting.viewed_position = self.stored.positions.get(replica.id)
             if self.stored.needs_snapshot:
@@ -383,13 +407,14 @@ class ViewChild:
                     await self._node.take_snapshots()
             is_lagging = self.lag.measure_curable() > _LAGGING_SECONDS
             await asyncio.sleep(_LAGGING_REPORT_SECONDS if is_lagging else _REPORT_SECONDS)
-            if progress.is_current and self._is_at_rest:
+            if progress.is_current and self.is_at_rest:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(_IDLE_REPORT_SECONDS):
                         await self.has_news.wait()
 
     @property
-    def _is_at_rest(self) -> bool:
+    def is_at_rest(self) -> bool:
+        """Whether the view has stored all that it can."""
         stored = self.stored
         if self.is_active and stored.quiet_for != self._node.freeze.sealed_for:
             return False

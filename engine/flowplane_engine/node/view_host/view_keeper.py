@@ -108,6 +108,8 @@ class ViewKeeper:
             if self.child.is_silent or (self.child.erasure_hold.is_marked and self.child.stored.state == "current"):
                 return "behind"
             return self.child.stored.state
+        if self.child.is_dozing:
+            return "dozing"
         if not self.is_here or self.look_around().has_earlier_view:
             return "off"
         if not self._is_needed:
@@ -331,9 +333,13 @@ class ViewKeeper:
             started_at = loop.time()
             try:
                 await self._provide_files()
+                await self._start_log_server()
                 await self.child.run(self._own.number)
             except Exception as error:  # noqa: BLE001 - whatever it is, the view is started again
                 logger.error("view_failed reason=%s", describe_failure(error))
+            if self.child.is_dozing:
+                await self._node.idling.wait_for_work()
+                continue
             self._node.idling.note_work()
             with suppress(OSError):
                 if self._node.layout.is_cluster and not Generation.read(self._data).number:
@@ -346,6 +352,12 @@ class ViewKeeper:
             deadline = loop.time() + pause
             while loop.time() < deadline and self.child.is_active == was_active:
                 await asyncio.sleep(TICK_SECONDS)
+
+    async def _start_log_server(self) -> None:
+        """A doze may have stopped it, and the view reads the logs on a connection of its own."""
+        if not self._node.layout.is_cluster and self._node.is_ready:
+            with suppress(RequestFailed):
+                await self._node.connect_to_log()
 
     async def _provide_files(self) -> None:
         """Return when this node has the cluster's files, or is chosen although they have a gap."""
@@ -418,3 +430,4 @@ class ViewKeeper:
                 await self._node.idling.pause(self.log_poll_seconds)
             else:
                 await asyncio.sleep(_TRUNCATION_SECONDS)
+                await self._node.idling.wait_for_work()

@@ -28,6 +28,7 @@ class PrivateLogs:
         self._is_intact = False
         self._client: LogClient | None = None
         self._connecting = asyncio.Lock()
+        self._was_used = False
 
     async def open(self) -> None:
         """Start the server and create the streams if needed, then read their first and last positions.
@@ -61,9 +62,18 @@ class PrivateLogs:
         await self._server.stop()
         self._server.safety_copy.restore()
 
+    async def rest(self) -> None:
+        """Stop the server, unless it was used since the last call. The next request starts it again."""
+        async with self._connecting:
+            if not self._was_used and self._is_intact and self._server.is_running:
+                await self.reset()
+                await self._server.stop()
+            self._was_used = False
+
     async def connect(self) -> LogClient:
         """Return a connection to the server, which is started if it does not run."""
         async with self._connecting:
+            self._was_used = True
             if self._client is None or not self._client.is_connected:
                 if not self._server.is_running:
                     self._server.start()

@@ -88,6 +88,11 @@ class Evaluator:
         ).fetchone()
         return newest or (0 if self._is_sure and not self.lacks_cells else None)
 
+    @property
+    def is_deciding(self) -> bool:
+        """Whether an alert opens or closes soon, if its stall stays as it is."""
+        return bool(self._found_since or self._gone_since)
+
     def list_open(self) -> dict[str, int]:
         """Return the ids of the open alerts by those of their stalls, the oldest first."""
         return dict(self._database.execute("SELECT stall_id, id FROM alerts WHERE closed_at IS NULL ORDER BY id"))

@@ -14,6 +14,7 @@ from flowplane_engine.node.gateway.access.audiences import Audiences
 from flowplane_engine.node.gateway.access.token_keys import TokenKeyFile, TokenKeys
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
+from flowplane_shared.sleep import PASSIVE_SCOPE
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -55,6 +56,9 @@ class TokenVerifier:
 
     A token must be signed with a key of the file (RS256 or ES256), be for this audience, have an expiry, and come from
     an accepted issuer if the file names any. A new audience invalidates all earlier tokens, unless theirs is listed.
+
+    Attributes:
+        used_at: when a client last showed a valid token, in seconds since 1970.
     """
 
     def __init__(
@@ -75,6 +79,7 @@ class TokenVerifier:
         self._audiences = Audiences((audience, *earlier_audiences), revocations)
         self._own_names = (self._audiences.name, *earlier_audiences)
         self._revocations = revocations
+        self.used_at = 0.0
         self._key_file = TokenKeyFile(key_file)
         self._use(self._key_file.latest())
 
@@ -145,6 +150,8 @@ class TokenVerifier:
             if grant.expiry <= now:
                 raise _refusal(_EXPIRED)
             self._remember(token, grant)
+        if PASSIVE_SCOPE not in grant.scopes:
+            self.used_at = now
         return grant
 
     def _use(self, keys: TokenKeys) -> None:
@@ -185,6 +192,7 @@ class TokenVerifier:
             scopes = set(map(str, Scope))
         elif any(audience + SCOPED_SUFFIX in audiences for audience in self._accepted):
             scopes.add(Scope.CREDENTIAL.value)
+            scopes.discard(PASSIVE_SCOPE)
             # A credential has no tasks of its own, so one scope stands for both.
             if Scope.MANAGE_TASKS in scopes:
                 scopes.add(Scope.WORK_TASKS.value)

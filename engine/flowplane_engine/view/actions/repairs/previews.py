@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import time
 from array import array
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
 _MAX_PREVIEWS: Final = 200
 _MAX_KEYS: Final = 500_000
 _MAX_RUNS: Final = 1000
+_REVIEW_SECONDS: Final = 1800
 
 
 class _DryRun(NamedTuple):
@@ -31,9 +33,16 @@ class Previews:
         self._runs: dict[str, _DryRun] = {}
         # Repeated dry runs share their instances.
         self._keys: dict[str, Sequence[int]] = {}
+        self._needed_until = 0.0
+
+    @property
+    def has_recent(self) -> bool:
+        """Whether somebody may still be reading a dry run, and confirm it."""
+        return time.monotonic() < self._needed_until
 
     def add(self, instances: Sequence[int], versions: Mapping[int, str], times: dict[int, int]) -> str:
         """Remember a dry run, and return its id."""
+        self._needed_until = time.monotonic() + _REVIEW_SECONDS
         run = _DryRun(_digest(instances), _digest(versions), times)
         self._keys.pop(run.instances, None)
         self._keys[run.instances] = array("q", instances)

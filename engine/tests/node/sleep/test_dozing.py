@@ -1,0 +1,127 @@
+"""A node without work stops its view and its log server, and its clients do not notice."""
+
+import json
+import sqlite3
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+from tests.languages.bpmn.build import catch, end, process, service_task, start, timer
+from tests.node.backup.conftest import prefix, store  # noqa: F401
+from tests.node.process import ONE_TASK
+from tests.node.sleep.sleepers import SleepyNode
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.fixture
+def node(tmp_path):
+    with SleepyNode(tmp_path, "--view", "yes") as node:
+        yield node
+        assert "ERROR" not in node.errors
+
+
+def wait_for_job(node):
+    with node.client() as client:
+        poll = {"type": "pay", "worker": "cashier", "timeout": 600_000, "maxJobsToActivate": 1}
+        return client.post("jobs/activation", **poll, requestTimeout=90_000)["jobs"]
+
+
+def test_a_waiting_worker_keeps_the_node_dozing_and_counts_as_present(node):
+    with node.client() as client, ThreadPoolExecutor() as pool:
+        client.deploy(ONE_TASK)
+        node.allow_dozing()
+        node.wait_for_doze()
+        polling = pool.submit(wait_for_job, node)
+        node.wait_until(lambda: node.watch("sleep")["workers"])
+        seen_at = time.time()
+        explanation = node.watch("sleep")
+        wake_at = node.ask_to_sleep()
+        children = node.list_children()
+        key = client.start()
+        assert [job["processInstanceKey"] for job in polling.result()] == [key]
+        assert client.keys() == [key]
+
+    assert (explanation["reason"], explanation["workers"]) == ("Workers are asking for jobs.", ["cashier"])
+    assert (wake_at, children) == (None, [])
+    (file,) = (node.folder / "view").glob("*.db")
+    with closing(sqlite3.connect(file)) as history:
+        assert history.execute("SELECT min(since) FROM presence").fetchone()[0] <= 1000 * seen_at
+
+
+def test_a_search_after_each_doze_has_every_instance(node):
+    node.allow_dozing()
+    with node.client() as client:
+        client.deploy(ONE_TASK)
+    # A view that had crashed this often would stay down for longer than a search waits.
+    for count in range(1, 7):
+        node.wait_for_doze()
+        with node.client() as client:
+            client.start()
+            assert len(client.post("process-instances/search")["items"]) == count
+
+
+def test_a_scrape_gets_current_figures_without_the_view(node):
+    with node.client() as client:
+        client.deploy(ONE_TASK)
+        node.wait_until(lambda: node.status()["view"] == "current")
+        node.allow_dozing()
+        assert node.watch("overview")["open_count"] == 0
+        client.start()
+    node.wait_for_doze()
+
+    assert node.watch("overview")["open_count"] == 1
+    assert node.list_children() == []
+
+
+def test_a_timer_fires_during_a_doze(tmp_path):
+    with SleepyNode(tmp_path) as node:
+        node.allow_dozing()
+        with node.client() as client:
+            client.deploy(process(start(), catch("later", timer("PT4S")), service_task("pay"), end()))
+            key = client.start()
+
+        assert [job["processInstanceKey"] for job in wait_for_job(node)] == [key]
+
+
+def test_a_node_dozes_only_while_it_is_allowed_to(node):
+    assert (node.status()["sleep"], node.ask_to_sleep()) == ("off", None)
+    node.allow_dozing()
+    node.kill()
+    node.start()
+    node.wait_for_doze()
+
+    node.allow_dozing(0)
+
+    assert (node.status()["sleep"], node.ask_to_sleep()) == ("off", None)
+    with node.client() as client:
+        assert client.keys() == []
+
+
+def test_a_backup_of_a_dozing_node_has_its_history(tmp_path, prefix):  # noqa: F811
+    with SleepyNode(tmp_path / "first", "--view", "yes", *prefix.options) as node:
+        with node.client() as client:
+            client.deploy(process(start(), end()))
+            key = client.start()
+        node.allow_dozing()
+        node.wait_for_doze()
+        node.request("/backup?number=1", "POST")
+        node.wait_until(lambda: json.loads(node.request("/backup?number=1")[1])["state"] == "done")
+
+    restore = "--data-epoch", "1", "--restore-from", f"{prefix.name}/1", *prefix.options
+    with SleepyNode(tmp_path / "copy", "--view", "yes", *restore) as copy, copy.client() as client:
+        assert client.keys(state="completed") == [key]
+
+
+def test_a_node_sleeps_only_when_its_log_is_archived(tmp_path, prefix):  # noqa: F811
+    with SleepyNode(tmp_path, "--view", "yes", "--archive-interval", "8", *prefix.options) as node:
+        node.allow_dozing()
+        node.wait_for_doze()
+        with node.client() as client:
+            client.deploy(ONE_TASK)
+
+        node.wait_until(lambda: node.status()["sleep"] == "ready")
+
+        assert node.status()["unarchived_records"] == 0
+        node.put_to_sleep()
