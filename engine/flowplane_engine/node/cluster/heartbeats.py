@@ -72,6 +72,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         may_idle: it needs no heartbeats at the usual rate. Releases before 1.8.0 always do.
         is_whole: it serves, and knows of no damage or loss. Releases before 1.9.0 never say so.
         defects: those of the partitions that it leads.
+        extra_ticks: how much longer it may be silent, because it is short of CPU (`node.cluster.starvation`).
     """
 
     node_id: int
@@ -103,6 +104,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     is_whole: bool = False
     measures_load: bool = False
     defects: dict[int, Defect] = {}
+    extra_ticks: int = 0
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""
@@ -112,7 +114,9 @@ class Heartbeat(msgspec.Struct, frozen=True):
         """Return it without what also changes on a node that has no work, such as by polls and restore points."""
         data = replace(self.data, complete_until=0)
         without_workers = replace(self, served_jobs=frozenset(), kept_jobs=frozenset())
-        return replace(without_workers, wall_ms=0, load=0, pauses_appends=False, data=data, may_idle=False)
+        return replace(
+            without_workers, wall_ms=0, load=0, extra_ticks=0, pauses_appends=False, data=data, may_idle=False
+        )
 
 
 encode_heartbeat = msgspec.msgpack.Encoder().encode
@@ -146,7 +150,7 @@ class Peers:
         """Record a heartbeat, and return the node's previous one."""
         previous = self.alive.get(heartbeat.node_id)
         self.alive[heartbeat.node_id] = heartbeat
-        self._silent_ticks[heartbeat.node_id] = 0
+        self._silent_ticks[heartbeat.node_id] = -heartbeat.extra_ticks
         self._heard_at[heartbeat.node_id] = monotonic()
         return previous
 
@@ -154,7 +158,7 @@ class Peers:
         """Go on waiting for a node that is too busy to send a heartbeat (`node.cluster.keepalive`)."""
         for node_id, heartbeat in self.alive.items():
             if heartbeat.token == token:
-                self._silent_ticks[node_id] = 0
+                self._silent_ticks[node_id] = -heartbeat.extra_ticks
 
     def tick(self) -> list[Heartbeat]:
         """Count a tick, and return the nodes that are dead from now on."""

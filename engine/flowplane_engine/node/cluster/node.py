@@ -28,6 +28,7 @@ from flowplane_engine.node.cluster.rebuild_watch import RebuildWatch
 from flowplane_engine.node.cluster.replica import ClusterReplica
 from flowplane_engine.node.cluster.salvage import salvage_logs
 from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
+from flowplane_engine.node.cluster.starvation import Starvation
 from flowplane_engine.node.cluster.succession import Succession
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.management_server import declare_route
@@ -90,6 +91,7 @@ class ClusterNode(Node):
         super().__init__(folder, replicas, clock, capacity, idling)
         self._pauses_appends = False
         self._load = 0.0
+        self._starvation = Starvation()
         self._served_jobs: frozenset[int] = frozenset()
         self._kept_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
@@ -428,6 +430,7 @@ class ClusterNode(Node):
             view_lag=self.view_lag.measure(),
             holes=self._server.holes if self._server else {},
             load=self._load,
+            extra_ticks=self._starvation.extra_ticks,
             served_jobs=self._served_jobs,
             kept_jobs=self._kept_jobs,
             freeze=self.freeze.current,
@@ -448,6 +451,7 @@ class ClusterNode(Node):
             was_idle = self.idling.is_on
             await self.idling.pause(TICK_SECONDS)
             self._load = (self._load + (time.thread_time() - used) / (time.monotonic() - began)) / 2
+            self._starvation.measure()
             self._served_jobs = self.ready_jobs.list_served()
             if self.layout.cells > 1:
                 self._kept_jobs = self.ready_jobs.list_kept_in_cell()

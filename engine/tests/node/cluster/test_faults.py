@@ -31,7 +31,7 @@ from flowplane_engine.__main__ import main
 from flowplane_engine.core.engine import Engine
 create = Engine.create_instance
 def create_instance(*arguments, **options):
-    end = time.monotonic() + 8
+    end = time.monotonic() + {}
     while time.monotonic() < end:
         {}
     return create(*arguments, **options)
@@ -42,7 +42,7 @@ main()
 
 @pytest.mark.parametrize(("work", "is_kept"), [("pass", True), ("time.sleep(0.2)", False)], ids=["computes", "crawls"])
 def test_an_idle_leader_keeps_its_partition_through_a_long_command_only_if_it_computes(tmp_path, work, is_kept):
-    with Cluster(tmp_path, partitions=1, program=("-c", SLOW_STARTS.format(work))) as cluster:
+    with Cluster(tmp_path, partitions=1, program=("-c", SLOW_STARTS.format(8 if is_kept else 18, work))) as cluster:
         cluster.deploy(process(start(), end()))
         leader = cluster.nodes[cluster.leaders()[1]]
         cluster.wait_until(lambda: leader.status()["is_idle"])
