@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 # A write stays as it is unless its copies have more bytes than this. A single value of that size counts as long.
 MIN_COPIED_BYTES: Final = 256
+# Naming less than this of a caller's variables would cost a third more CPU time, and save hardly any history.
+_MIN_INHERITED_BYTES: Final = 2000
 # Only this many new long values of a write are also looked for under other names.
 _MAX_RENAMED: Final = 8
 
@@ -34,6 +36,8 @@ def find_copies(
     """Return the `values` of the event `VariablesCopied` for a write, or None if too little of it is a copy."""
     holders = list(scopes_of(scope))
     if scope.element.scope is None and scope.parent is not None and not scope.entered_children:
+        if len(variables) <= _MIN_INHERITED_BYTES:
+            return None
         holders += scopes_of(scope.parent)
     origins = [(it, fields) for it in holders if (fields := open_scopes.read_fields(it)) or it.element.loop]
     if not origins or scope.element.loop:
