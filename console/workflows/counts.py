@@ -8,16 +8,17 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError
-from console.workflows.page import ViewPage, view_page
+from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.tasks.task_filters import list_waiting
 from tenants.roles import Permission
 
 
-def _counter(permission: Permission, mark: str, route: str, **filters: str) -> Callable[..., HttpResponse]:
+def _counter(permission: Permission, mark: str, ask: Callable[[ViewPage], Json]) -> Callable[..., HttpResponse]:
     @require_GET
     @view_page(permission)
     def count(page: ViewPage) -> HttpResponse:
         try:
-            total = page.query(route, **filters)["total"]
+            total = ask(page)["total"]
         except ControlPlaneError:
             # No number is better than an old one. The tab's page says what is wrong.
             return HttpResponse()
@@ -27,6 +28,6 @@ def _counter(permission: Permission, mark: str, route: str, **filters: str) -> C
 
 
 COUNTS = {
-    "problems": _counter(Permission.WORKFLOWS_READ, "waits", "stalls"),
-    "tasks": _counter(Permission.TASKS_WORK, "moves", "tasks", list="waiting", limit="1"),
+    "problems": _counter(Permission.WORKFLOWS_READ, "waits", lambda page: page.query("stalls")),
+    "tasks": _counter(Permission.TASKS_WORK, "moves", lambda page: list_waiting(page, 1)),
 }

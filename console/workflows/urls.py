@@ -12,7 +12,7 @@ from console.workflows.manual_actions import publishing, sample_shop, starts, ti
 from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
 from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
-from console.workflows.tasks import task_lists, task_page
+from console.workflows.tasks import bulk_changes, next_task, task_lists, task_notes, task_page
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -37,6 +37,10 @@ urlpatterns = [
     path(f"{_VIEW}/alerts/deliveries/<int:delivery_id>/replay", alerts.replay, name="view_delivery_replay"),
     path(f"{_VIEW}/tasks", task_lists.task_list, name="view_tasks"),
     path(f"{_VIEW}/task-mails", task_lists.task_mails, name="view_task_mails"),
+    path(f"{_VIEW}/task-changes", bulk_changes.task_bulk_change, name="view_task_bulk_change"),
+    path(f"{_VIEW}/tasks/next", next_task.task_next, name="view_task_next"),
+    path(f"{_VIEW}/tasks/<int:key>/comments", task_notes.task_comments, name="view_task_comments"),
+    path(f"{_VIEW}/tasks/<int:key>/draft", task_notes.task_draft, name="view_task_draft"),
     path(f"{_VIEW}/tasks/waiting", task_lists.waiting_tasks, name="view_tasks_waiting"),
     path(f"{_VIEW}/tasks/<int:key>", task_page.task, name="view_task"),
     path(f"{_VIEW}/tasks/<int:key>/documents", model_forms.task_documents, name="view_task_documents"),

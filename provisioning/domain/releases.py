@@ -52,6 +52,7 @@ class Feature(Enum):
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
     HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
     JOB_LIMITS = auto()
+    TASK_QUEUES = auto()  # tasks have comments and drafts, can be postponed, and can be searched by their columns
     TASK_SEARCH = auto()  # task lists have filters and columns, and a counter announces new work
     PERFORMANCE = auto()  # it sums up durations, and sorts and filters instances by them
     VARIABLE_SEARCH = auto()  # an instance's variables can be searched by name
@@ -155,6 +156,7 @@ TABLE = (
             Feature.ACTIVITY,
             Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
+            Feature.TASK_QUEUES,
             Feature.LIVE_REVOCATION,
             Feature.REPLICA_REBUILD,
             Feature.LOAD_FIGURES,

@@ -105,7 +105,13 @@ RULES = {
     "claim_task": Rule("cluster.task_claimed", "Claimed a task"),
     "release_task": Rule("cluster.task_released", "Released a task"),
     "assign_task": Rule("cluster.task_assigned", "Handed a task over"),
-    "change_task": Rule("cluster.task_changed", "Changed a task’s due date, priority or candidates"),
+    "change_task": Rule("cluster.task_changed", "Changed a task’s dates, priority or candidates"),
+    "change_tasks": Rule("cluster.tasks_changed", "Handed over, released or postponed tasks", of_response=_count),
+    "add_task_comment": Rule("cluster.task_comment_added", "Commented on a task"),
+    "change_task_comment": Rule("cluster.task_comment_changed", "Changed a comment on a task"),
+    "delete_task_comment": Rule("cluster.task_comment_deleted", "Deleted a comment on a task"),
+    "save_task_draft": Rule("cluster.task_draft_saved", "Saved a task’s entries", once_within=timedelta(hours=1)),
+    "delete_task_draft": Rule("cluster.task_draft_deleted", "Discarded a task’s entries"),
     "complete_task": Rule("cluster.task_completed", "Completed a task"),
     "choose_task_columns": Rule(
         "cluster.task_columns_chosen", "Chose the columns of their task lists", once_within=timedelta(hours=1)

@@ -17,6 +17,7 @@ from provisioning.errors import OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
 from provisioning.workflows.calls import encode, make_task_mover, send
+from provisioning.workflows.candidate_groups import warn_of_unknown_groups
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
 from provisioning.workflows.earlier_releases import (
     channels_refusal,
@@ -68,7 +69,8 @@ def change(
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
     if operation in ("create_export", "create_source", "store_connector_secret"):
         check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
-    if operation == "assign_task":
+    if operation in ("assign_task", "change_tasks") and content.get("assignee") is not None:
+        check_members(cluster, route.body, content)
         clear = make_task_mover(actor, cluster).clear
         content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"], clear)
     if operation == "delete_erasure":
@@ -122,7 +124,7 @@ def _run(
     header = idempotency_key if supports(cluster.situation.release, Feature.IDEMPOTENCY_KEYS) else ""
     call = partial(send, actor, cluster, route, target, encode(body), idempotency_key=header)
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
-        return call()
+        return warn_of_unknown_groups(actor, body, call()) if route.id == "deploy_models" else call()
     rule = RULES[route.id]
     known = rule.of_request(body | {"id": name})
 

@@ -12,7 +12,7 @@ from provisioning.workflows.calls import ViewTokens, send
 from provisioning.workflows.contract import Json, find_read_route
 from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter
-from provisioning.workflows.task_people import without_inherited
+from provisioning.workflows.task_people import name_authors, without_inherited
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -51,6 +51,8 @@ def query(
         raise ViewUnreachable(f"The history of cell {missing[0]} does not answer. Try again soon.")
     if route.id == "list_tasks":
         response["items"] = without_inherited(actor, response["items"])
-    if route.id == "get_task" and not without_inherited(actor, [response]):
+    if route.id in ("get_task", "get_task_form") and not without_inherited(actor, [response.get("task", response)]):
         raise NotFound("You have no such task. An earlier holder of your address has done it.")
+    if route.id == "get_task_form":
+        name_authors(actor, [it for it in (*response.get("comments", ()), response.get("draft")) if it])
     return add_backups(actor, cluster, response) if route.path.startswith("erasures") else response

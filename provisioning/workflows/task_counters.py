@@ -17,6 +17,7 @@ from django.db import transaction
 
 from common.errors import NotFound, NotPermitted
 from provisioning import selectors
+from provisioning.domain.releases import Feature, supports
 from provisioning.errors import ViewUnreachable
 from provisioning.models import TaskSubscription
 from provisioning.selectors.alerts import query_task_subscriptions
@@ -76,4 +77,5 @@ def _read_counter(row: TaskSubscription) -> int:
         cluster = selectors.cluster(actor, row.cluster_id, for_tasks=True)
     except NotFound:
         return 0
-    return int(query(actor, cluster, "task-counter")["counter"])
+    wanted = {"postponed": "no"} if supports(cluster.situation.release, Feature.TASK_QUEUES) else {}
+    return int(query(actor, cluster, "task-counter", wanted)["counter"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from datetime import datetime
 from functools import cache
 from urllib.parse import quote
@@ -20,6 +21,7 @@ from tenants.db_time import database_now
 from tenants.models import AddressLoss, FormerAddress, GroupMember, MemberGroup, Membership
 from tenants.naming import fold_name
 from tenants.roles import TASK_ROLES, Permission
+from tenants.selectors import actor_names
 from tenants.services.former_addresses import former_addresses
 
 # With the most groups that a member can have, a token stays within an engine's 8,192 characters.
@@ -78,6 +80,15 @@ def without_inherited(actor: Actor, tasks: list[Json]) -> list[Json]:
         if (since := reused.get(fold_name(it["assignee"]))) and datetime.fromisoformat(it["ended_at"]) < since
     }
     return [it for it in tasks if it["key"] not in inherited]
+
+
+def name_authors(actor: Actor, notes: list[Json]) -> None:
+    """Add the `author` to a task's comments and draft. Whoever sees a task learns who has written on it."""
+    if ids := {it["actor_id"] for it in notes if it["actor_id"]}:
+        names = actor_names(replace(actor, permissions=actor.permissions | {Permission.MEMBERS_READ}), ids)
+        for note in notes:
+            if note["actor_id"] in names:
+                note["author"] = names[note["actor_id"]]
 
 
 def list_colleagues(actor: Actor, cluster_id: UUID) -> list[str]:

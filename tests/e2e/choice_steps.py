@@ -31,8 +31,12 @@ def type_choices(ada):
         field.blur()
         expect(ada.note).to_be_hidden()
     type_text(ada, "Tags", "sales")
+    ada.page.keyboard.press("Tab")
+    ada.form.get_by_label("Tags", exact=True).fill("Marketing")
+    ada.page.keyboard.press("Escape")
     type_text(ada, "Cost centre", "Marketing")
     submit(ada)
     ada.page.wait_for_url("**/instances/*")
 
-    assert read_values(ada, ada.open_newest_task(), "centre", "payer", "tags") == ["marketing", None, ["sales"]]
+    values = read_values(ada, ada.open_newest_task(), "centre", "payer", "tags")
+    assert values == ["marketing", None, ["sales", "marketing"]]

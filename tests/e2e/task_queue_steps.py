@@ -25,7 +25,7 @@ def work_through_a_queue(ada, checker):
     expect(page.locator("td.column")).to_have_text(["Grace", "Linus"])
     checker.check()
 
-    page.locator(".task-rows th a").first.click()
+    page.locator(".task-rows tbody th a").first.click()
     expect(page.locator("#model-form[data-shown]")).to_be_visible()
     page.emulate_media(color_scheme="dark")
     ada.form.get_by_label("Day", exact=True).click()
@@ -42,3 +42,43 @@ def work_through_a_queue(ada, checker):
     checker.check()
     ada.submit()
     expect(page.get_by_text("No other task in this list waits for you.")).to_be_visible()
+
+
+def leave_a_task_unfinished(ada, checker):
+    """Another tab has no copy of the entries, so it shows what a colleague would get from the cluster."""
+    page = ada.page
+    fields = [
+        {"type": "textfield", "key": "note", "label": "Note"},
+        {"type": "filepicker", "key": "scan", "label": "Scan"},
+    ]
+    ada.call("instances", definition_key=ada.deploy(write_model("unfinished", schema=write_form(fields))))
+    task = ada.open_newest_task()
+    ada.form.get_by_label("Note").fill("Half")
+    ada.form.get_by_label("Scan").set_input_files({"name": "scan.txt", "mimeType": "text/plain", "buffer": b"paid"})
+    page.get_by_label("New comment").fill("Waiting for the supplier")
+    page.get_by_role("button", name="Add comment").click()
+    expect(page.locator("#comments .said")).to_have_text("Waiting for the supplier")
+    page.get_by_role("button", name="Postpone task").click()
+    expect(page.get_by_text("1 task postponed.")).to_be_visible()
+
+    ada.user.open(f"{ada.view}/tasks?list=all&process=unfinished")
+    page.get_by_label("Select all these tasks").check()
+    page.get_by_label("Colleague’s address").fill(ada.user.email)
+    checker.check()
+    page.get_by_role("button", name="Change tasks").click()
+    expect(page.get_by_text("1 task handed over.")).to_be_visible()
+
+    with page.context.new_page() as other:
+        other.goto(f"{ada.user.public_url}{ada.view}/{task}")
+        note = other.frame_locator("#model-form iframe").get_by_label("Note")
+        expect(note).to_have_value("Half")
+        note.fill("Whole")
+        expect(other.get_by_text("Entries saved")).to_be_visible()
+    ada.open_newest_task()
+    expect(ada.form.get_by_label("Note")).to_have_value("Whole")
+    checker.check()
+    ada.submit()
+    page.wait_for_url("**/tasks")
+    values = {it["name"]: it["value"] for it in ada.call(f"{task}/form")["variables"]}
+    assert values["note"] == '"Whole"'
+    assert "scan.txt" in values["scan"]

@@ -1,6 +1,7 @@
 """Sends canaries through the task lists, and through each change of a task."""
 
-from urllib.parse import quote
+import json
+from urllib.parse import quote, urlencode
 
 import pytest
 
@@ -30,10 +31,28 @@ def work_on_task(view, customer, cluster_id, shop, text):
     assert view.submit(f"{task}/change", priority="70")
     assert view.submit(f"{task}/change", assignee=customer.api("GET", "/me")["label"])
     view.expect(200, "POST", f"{task}/claim")
+    _comment_and_postpone(view, customer, pages, task, text)
     _search_and_subscribe(view, customer, pages, text)
     view.expect(200, "POST", f"{task}/completion", {"variables": {text: text}})
     wait_for(lambda: text in customer.page(f"{pages}tasks?list=done") or None, seconds=60, what="The task's end")
     assert text in view.expect(200, "GET", task).text
+
+
+def _comment_and_postpone(view, customer, pages, task, text):
+    comment = {"id": view.expect(200, "POST", f"{task}/comments", {"text": text}).json()["id"]}
+    view.expect(200, "PATCH", f"{task}/comments", comment | {"text": f"{text}!"})
+    view.expect(204, "POST", f"{task}/comment-deletion", comment)
+    assert customer.post_form(f"{pages}{task}/comments", text=text)
+    view.expect(400, "PUT", f"{task}/draft", {"form_data": json.dumps({text: text})})
+    view.expect(200, "PUT", f"{task}/draft", {"form_data": "{}"})
+    assert text in customer.page(pages + task)
+    view.expect(204, "DELETE", f"{task}/draft")
+    assert customer.post_form(f"{pages}{task}/draft", discard="")
+    key = task.removeprefix("tasks/")
+    choice = urlencode({"key": key, "title": text, "assignee": customer.api("GET", "/me")["label"]})
+    assert customer.post_form(f"{pages}task-changes", task=choice, change="postpone", until="2999-01-01", comment=text)
+    view.expect(200, "POST", "task-changes", {"tasks": [{"key": key}], "follow_up_at": None, "comment": text})
+    assert customer.post_form(f"{pages}tasks/next?search={quote(text)}")
 
 
 def _search_and_subscribe(view, customer, pages, text):

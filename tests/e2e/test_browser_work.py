@@ -21,7 +21,7 @@ from tests.e2e.page_checks import PageChecker
 from tests.e2e.sample_pages import run_and_remove_sample
 from tests.e2e.story_journey import follow_story
 from tests.e2e.task_journey import work_through_a_group
-from tests.e2e.task_queue_steps import work_through_a_queue
+from tests.e2e.task_queue_steps import leave_a_task_unfinished, work_through_a_queue
 from tools.bench.first_work import finish_first_order
 from tools.screenshots.tour import BrowserUser, browser
 
@@ -88,6 +88,10 @@ def test_a_groups_task_is_claimed_on_a_phone(ada, cluster_id, checker):
 
 def test_a_queue_of_tasks_is_worked_through(ada, cluster_id, checker):
     work_through_a_queue(FormUser(ada, cluster_id), checker)
+
+
+def test_unfinished_entries_outlast_a_postponement_and_a_handover(ada, cluster_id, checker):
+    leave_a_task_unfinished(FormUser(ada, cluster_id), checker)
 
 
 def test_an_instance_tells_its_story(ada, cluster_id, checker, tmp_path):

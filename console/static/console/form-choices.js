@@ -5,6 +5,7 @@ window.createFormChoices = (form) => {
   const NO_OPTION = "Enter a value from the list, or delete this text.";
   // The inputs whose text has not become a choice yet, by the id of their field's instance.
   const typed = new Map();
+  let searching;
 
   const findOption = (element, text) => {
     const options = [...element.querySelectorAll(".fjs-dropdownlist-item")];
@@ -21,6 +22,15 @@ window.createFormChoices = (form) => {
       if (!removesTag) typed.delete(instanceId);
       props.onChange(change);
     };
+    // The person may have closed the list, which then has no options. Typing opens it, and Escape closes it.
+    const searchAgain = async (element, input) => {
+      input.dispatchEvent(new Event("input", { bubbles: true }));
+      await new Promise((resolve) => { setTimeout(resolve); });
+      const option = findOption(element, input.value.trim());
+      option?.dispatchEvent(new MouseEvent("mousedown"));
+      input.dispatchEvent(new KeyboardEvent("keydown", { key: "Escape" }));
+      if (!option) form.get("viewerCommands").updateFieldInstanceValidation(fieldInstance, value);
+    };
     const finish = (event) => {
       const input = typed.get(instanceId);
       if (input !== event.target) return;
@@ -30,10 +40,9 @@ window.createFormChoices = (form) => {
       } else if (option) {
         option.dispatchEvent(new MouseEvent("mousedown"));
       } else {
-        // The text stays, because form-js does not learn of the blur. Escape closes its list.
+        // The text stays, because form-js does not learn of the blur.
         event.stopPropagation();
-        input.dispatchEvent(new KeyboardEvent("keydown", { key: "Escape" }));
-        form.get("viewerCommands").updateFieldInstanceValidation(fieldInstance, value);
+        searching = searchAgain(event.currentTarget, input);
       }
     };
     const node = Field({ ...props, onChange });
@@ -51,7 +60,10 @@ window.createFormChoices = (form) => {
     return input?.isConnected && input.value.trim() ? [NO_OPTION] : [];
   };
 
-  const finishTyping = async () => typed.forEach((input) => input.blur());
+  const finishTyping = async () => {
+    typed.forEach((input) => input.blur());
+    await searching;
+  };
 
   return { finishTyping, listProblems, replacements: [Select, Taglist].map((Field) => [Field, guard(Field)]) };
 };

@@ -63,6 +63,14 @@
     }
   };
 
+  // A draft and a submission may both ask for the same file. The page says why an upload has failed.
+  let uploads = Promise.resolve();
+  const finishUploads = (data) => (uploads = uploads.then(() => uploadFiles(data)).then(() => true, () => false));
+
+  // What a form computes as it opens is nobody's entry.
+  let isTouched = false;
+  for (const name of ["input", "change", "click", "keydown", "pointerdown"]) addEventListener(name, () => { isTouched = true; }, true);
+
   // As in HTML, a read-only field is not checked, because nobody could correct it. Another field may write its key, though.
   const dropUnmeetableRules = () => {
     const fields = form.get("formFieldRegistry");
@@ -97,10 +105,14 @@
     dropUnmeetableRules();
     inputs.forEach(refuseUnreadable);
     const first = form._getState().initialData;
-    if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), draft) });
+    if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), formValues.parse(draft)) });
+    const listEntries = (now) => formValues.listChanges(schema, { stored: first, first, now, shown: now });
+    let entries = listEntries(form._getState().data);
     form.on("changed", ({ data: now, errors }) => {
       if (!Object.keys(errors).length) tell("valid");
-      tell("changed", { draft: formValues.listChanges(schema, { stored: first, first, now, shown: now }) });
+      const before = JSON.stringify(entries);
+      entries = listEntries(now);
+      if (isTouched && JSON.stringify(entries) !== before) tell("changed", { draft: entries });
     });
     let isUploading = false;
     form.on("submit", async ({ data: shown, errors }) => {
@@ -111,8 +123,7 @@
         return;
       }
       isUploading = true;
-      // The page says why an upload has failed.
-      const isUploaded = await uploadFiles(shown).then(() => true, () => false);
+      const isUploaded = await finishUploads(shown);
       isUploading = false;
       if (isUploaded) tell("submitted", { json: formValues.toSubmission(schema, { stored, first, now: form._getState().data, shown }) });
     });
@@ -125,6 +136,7 @@
     try {
       if (data.type === "show") await show(data);
       if (data.type === "submit") await form.submit();
+      if (data.type === "collect") tell("collected", { isUploaded: await finishUploads(form._getState().data) });
     } catch (error) {
       tell("failed", { reason: error.message });
     }

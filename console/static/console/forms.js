@@ -101,20 +101,36 @@
   addEventListener("pageshow", ({ persisted }) => persisted && isSending && location.reload());
   form.addEventListener("submit", (event) => {
     event.preventDefault();
+    const comment = document.getElementById("new-comment");
+    if (comment?.value.trim()) {
+      say("Your comment has not been added yet. Add it or delete its text, and then complete the task.");
+      return;
+    }
     pressed = event.submitter;
     if (!frame || event.submitter?.name === "without_form") send();
     else if ("shown" in host.dataset) tell("submit");
   });
 
+  // Resolves to whether all chosen files are uploaded, after the frame has reported their references.
+  const collect = () => new Promise((resolve) => {
+    if (!("shown" in host.dataset)) return resolve(true);
+    handlers.set("collected", ({ isUploaded }) => resolve(isUploaded));
+    return tell("collect");
+  });
+  const drafts = createFormDrafts({ host, kept: draft, keep, post, collect, explain, isClosed: () => isSending || hasEnded });
+
   const handlers = new Map(Object.entries({
     ready() {
       tellTheme();
-      tell("show", { schema, variables, isReadOnly, draft: draft?.form });
+      tell("show", { schema, variables, isReadOnly, draft: drafts.read() });
     },
-    shown() { host.dataset.shown = ""; },
+    shown() {
+      host.dataset.shown = "";
+      drafts.saveSoon();
+    },
     failed: ({ reason }) => say(`This form has an error: ${reason}. Ask the form’s author to correct it.`),
     resized({ height }) { frame.height = Math.min(height, 100_000); },
-    changed: (message) => isReadOnly || !draft || keep({ form: message.draft }),
+    changed: (message) => isReadOnly || !draft || drafts.change(message.draft),
     invalid: () => say(INVALID),
     valid: () => note.textContent.startsWith(INVALID) && say(""),
     submitted({ json }) {
@@ -128,7 +144,9 @@
       say(`Uploading “${file.name}”…`);
       const body = new FormData();
       body.set("file", file);
-      return (await post(documents, body)).reference;
+      const { reference } = await post(documents, body);
+      say("");
+      return reference;
     },
   }));
 

@@ -26,5 +26,14 @@
     selection.querySelector("output").value = count;
     selection.hidden = count === 0;
   };
+  for (const all of document.querySelectorAll("[data-select-all]")) {
+    const table = all.closest("table");
+    const boxes = [...table.querySelectorAll("[form=selection]")];
+    table.addEventListener("change", ({ target }) => {
+      if (target === all) for (const box of boxes) box.checked = all.checked;
+      all.checked = boxes.every((box) => box.checked);
+      all.indeterminate = !all.checked && boxes.some((box) => box.checked);
+    });
+  }
   if (selection) for (const name of ["change", "pageshow"]) addEventListener(name, countSelected);
 })();

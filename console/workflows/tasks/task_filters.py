@@ -10,6 +10,8 @@ from django.utils import timezone
 from common.errors import InvalidRequest
 from console.context import reader_zone
 from console.workflows.page import Json, ViewPage, read_key
+from provisioning.domain.releases import Feature
+from provisioning.errors import SearchTooBroad
 
 
 class _TaskList(NamedTuple):
@@ -26,13 +28,22 @@ LISTS = {
 }
 SORTS = {"": "Priority", "due": "Due date", "newest": "Newest"}
 DUE_RANGES = {"": "Any due date", "overdue": "Past due", "today": "Due by tonight", "week": "Due within 7 days"}
-FILTERS = ("search", "process", "element", "due")
-_CHOICES = {"list": LISTS.keys(), "sort": SORTS.keys(), "due": DUE_RANGES.keys()}
+FOLLOW_UPS = {"no": "Not postponed", "yes": "Postponed", "any": "Postponed or not"}
+FILTERS = ("search", "process", "element", "due", "postponed")
+_CHOICES = {
+    "list": tuple(LISTS),
+    "sort": tuple(SORTS),
+    "order": ("desc",),
+    "due": tuple(DUE_RANGES),
+    "postponed": tuple(FOLLOW_UPS),
+}
 
 
 def read_filter(page: ViewPage) -> dict[str, str]:
     """Return the list, the order and the filters that the address has. Raises `InvalidRequest`."""
-    given = {name: page.request.GET.get(name, "").strip() for name in ("list", "sort", *FILTERS)}
+    given = {
+        name: page.request.GET.get(name, "").strip() for name in ("list", "sort", "sort_column", "order", *FILTERS)
+    }
     if any(given[name] not in ("", *choices) for name, choices in _CHOICES.items()):
         raise InvalidRequest("There is no such list, order or filter of tasks. Check the link that led you here.")
     return {name: value for name, value in given.items() if value}
@@ -54,9 +65,35 @@ def link_origin(page: ViewPage, origin: dict[str, str]) -> str:
     return page.url("instance", origin["instance"])
 
 
-def to_query(page: ViewPage, wanted: dict[str, str], list_name: str) -> Json:
-    """Return the parameters with which the cluster applies a filter to a list."""
-    parameters = wanted | {"list": list_name}
+def usual_follow_up(list_name: str) -> str:
+    """Return which tasks a list has by default. Those that people work through leave the postponed ones out."""
+    return "any" if list_name in ("all", "done") else "no"
+
+
+def list_waiting(page: ViewPage, limit: int) -> Json:
+    """Return the first tasks that the member could work on now."""
+    return query_tasks(page, {"list": "waiting"}, [], limit=limit)
+
+
+def query_tasks(page: ViewPage, wanted: dict[str, str], columns: list[str], **paging: object) -> Json:
+    """Return a page of a list. One that is too long to compare its columns comes without them, and has a `notice`."""
+    try:
+        return page.query("tasks", **_to_query(page, wanted, columns), **paging)
+    except SearchTooBroad as error:
+        if not columns:
+            raise
+        return query_tasks(page, wanted, [], **paging) | {"notice": error.message}
+
+
+def _to_query(page: ViewPage, wanted: dict[str, str], columns: list[str]) -> Json:
+    parameters: Json = wanted | {"column": columns}
+    postponed = parameters.pop("postponed", usual_follow_up(wanted["list"]))
+    # A colleague's link may name a column that this member lacks.
+    if wanted.get("sort_column") not in columns:
+        parameters |= {"sort_column": "", "order": ""}
+    if page.can_use(Feature.TASK_QUEUES):
+        parameters["words"] = parameters.pop("search", "")
+        parameters["postponed"] = "" if postponed == "any" else postponed
     if due := parameters.pop("due", ""):
         now = timezone.now().astimezone(reader_zone(page.request))
         tonight = now.replace(hour=0, minute=0, second=0, microsecond=0) + timedelta(days=1)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-from contextlib import suppress
 from http import HTTPStatus
 from urllib.parse import urlencode
 
@@ -18,16 +16,22 @@ from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound
 from console.context import reader_zone
 from console.views.common import call_service, organization_page, status_of
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.tasks import bulk_changes
+from console.workflows.tasks.task_columns import label_columns, present_columns, read_options, resolve_labels
 from console.workflows.tasks.task_filters import (
     DUE_RANGES,
     FILTERS,
+    FOLLOW_UPS,
     LISTS,
     SORTS,
     link_origin,
+    list_waiting,
+    query_tasks,
     read_filter,
     read_origin,
-    to_query,
+    usual_follow_up,
 )
+from console.workflows.tasks.task_notes import MAX_COMMENT_LENGTH
 from provisioning import selectors
 from provisioning.domain.releases import Feature
 from provisioning.selectors.alerts import gets_task_mails
@@ -40,6 +44,7 @@ from tenants.roles import Permission
 from tenants.typed_numbers import WholeNumberField
 
 _FIRST_ROWS = 5
+_DATES = ("due_at", "follow_up_at")
 _MAX_COLUMNS = members_of("TaskColumnChoice")["columns"]["maxItems"]
 _MAX_ADDRESS_LENGTH = max_length("TaskAssignment", "assignee")
 _MAX_PRIORITY = members_of("TaskUpdate")["priority"]["maximum"]
@@ -55,6 +60,7 @@ class HandOverForm(forms.Form):
         max_length=_MAX_ADDRESS_LENGTH,
         widget=forms.EmailInput(attrs={"autocomplete": "off"}),
     )
+    comment = forms.CharField(required=False, max_length=MAX_COMMENT_LENGTH, widget=forms.Textarea({"rows": 3}))
     expected_assignee = forms.CharField(required=False, widget=forms.HiddenInput)
 
     def offer(self, colleagues: list[str]) -> None:
@@ -72,14 +78,23 @@ class HandOverForm(forms.Form):
         given = {self.cleaned_data.get(name, "").lower() for name in ("colleague", "assignee")} - {""}
         if len(given) != 1:
             raise forms.ValidationError("Name exactly one member who is to get the task.")
-        return {"assignee": given.pop(), "expected_assignee": self.cleaned_data.get("expected_assignee", "")}
+        body = {"assignee": given.pop(), "expected_assignee": self.cleaned_data.get("expected_assignee", "")}
+        if comment := self.cleaned_data.get("comment"):
+            body["comment"] = comment
+        return body
 
 
 class TaskScheduleForm(forms.Form):
-    """It knows what it has shown, so that it does not undo a colleague's change of the other field."""
+    """It knows what it has shown, so that it does not undo a colleague's change of another field."""
 
     due_at = forms.DateTimeField(
         label="Due",
+        required=False,
+        show_hidden_initial=True,
+        widget=forms.DateTimeInput({"type": "datetime-local"}, "%Y-%m-%dT%H:%M"),
+    )
+    follow_up_at = forms.DateTimeField(
+        label="Postponed until",
         required=False,
         show_hidden_initial=True,
         widget=forms.DateTimeInput({"type": "datetime-local"}, "%Y-%m-%dT%H:%M"),
@@ -93,8 +108,7 @@ class TaskScheduleForm(forms.Form):
 
     def read_changes(self) -> Json:
         """Return the members of a request."""
-        due = self.cleaned_data["due_at"]
-        values = self.cleaned_data | {"due_at": due and due.isoformat()}
+        values = self.cleaned_data | {name: it.isoformat() for name in _DATES if (it := self.cleaned_data.get(name))}
         return {name: values[name] for name in self.changed_data}
 
 
@@ -113,7 +127,7 @@ def task_home(request: HttpRequest, actor: Actor) -> HttpResponse:
 def waiting_tasks(page: ViewPage) -> HttpResponse:
     """Show one cluster's part of that page."""
     try:
-        found = page.query("tasks", list="waiting", limit=_FIRST_ROWS)
+        found = list_waiting(page, _FIRST_ROWS)
     except ControlPlaneError as error:
         found = {"problem": error.message}
     return page.render("tasks/waiting", {"found": found, "origin": "?list=mine"})
@@ -131,15 +145,16 @@ def task_list(page: ViewPage) -> HttpResponse:
 def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
     wanted = {"list": "mine"} | read_filter(page)
     name = wanted["list"]
-    options = page.query("task-options") if page.can_use(Feature.TASK_SEARCH) else {}
-    columns = options.get("columns", [])
-    found = page.query("tasks", **to_query(page, wanted, name), column=columns, cursor=page.request.GET.get("cursor"))
-    offered = {}
-    if name == "mine":
-        offered = page.query("tasks", **to_query(page, wanted, "unassigned"), column=columns, limit=_FIRST_ROWS)
-    for task in (*found["items"], *offered.get("items", ())):
-        for column in task.get("columns", ()):
-            column["text"] = _present_column(column)
+    options = read_options(page)
+    columns = options["columns"]
+    # An open page asks often whether its list has changed, which is no reason to compare all columns again.
+    is_watched = not (columns and wanted.keys() & {"search", "sort_column"})
+    limit = bulk_changes.MAX_TASKS if "long" in page.request.GET else None
+    found = query_tasks(page, wanted, columns, cursor=page.request.GET.get("cursor"), limit=limit)
+    offered = query_tasks(page, wanted | {"list": "unassigned"}, columns, limit=_FIRST_ROWS) if name == "mine" else {}
+    tasks = [*found["items"], *offered.get("items", ())]
+    labels = label_columns(options)
+    present_columns(tasks, labels)
     processes = options.get("processes", [])
     if "process" in wanted and all(it["process_id"] != wanted["process"] for it in processes):
         processes.append({"process_id": wanted["process"], "name": wanted["process"]})
@@ -153,37 +168,44 @@ def _show_list(page: ViewPage, refusal: str = "") -> HttpResponse:
         "wanted": wanted,
         "origin": f"?{urlencode(wanted)}",
         "is_filtered": any(it in wanted for it in FILTERS),
-        "can_search": bool(options),
+        "can_search": page.can_use(Feature.TASK_SEARCH),
+        "labels": labels,
         "sorts": SORTS,
         "due_ranges": DUE_RANGES,
         "column_fields": (typed + [""] * _MAX_COLUMNS)[:_MAX_COLUMNS],
         "refusal": refusal,
         "is_subscribed": gets_task_mails(page.actor, page.cluster.row.pk),
     }
+    if page.can_use(Feature.TASK_QUEUES) and not page.shown_list:
+        context |= _describe_queue(page, wanted, columns, tasks)
     if context["is_filtered"]:
         context["nothing"] = "No task in this list matches the filter."
     if refusal:
         return page.render("tasks/list", context, HTTPStatus.UNPROCESSABLE_ENTITY)
+    if not is_watched and not page.shown_list:
+        return page.render("tasks/list", context)
     return page.render_list("tasks/list", context, found, offered)
 
 
-def _present_column(column: Json) -> str:
-    """Return a text without its quotes, and any other value as JSON, so that a number keeps its digits."""
-    value: str = column["value"] or ""
-    if column["is_cut_off"]:
-        return value or "Too large to show"
-    if value.startswith('"'):
-        with suppress(ValueError):
-            return str(json.loads(value)).encode(errors="replace").decode()
-    return {"null": "", "true": "Yes", "false": "No"}.get(value, value)
+def _describe_queue(page: ViewPage, wanted: dict[str, str], columns: list[str], tasks: list[Json]) -> Json:
+    """Return what the tools for a shared list need, and make the tasks selectable."""
+    usual = usual_follow_up(wanted["list"])
+    context: Json = {"has_queues": True, "follow_ups": FOLLOW_UPS, "usual_follow_up": usual}
+    if wanted.get("postponed", usual) == "no":
+        name = "waiting" if wanted["list"] == "mine" else wanted["list"]
+        hidden = wanted | {"list": name, "postponed": "yes", "sort_column": ""}
+        context["postponed"] = query_tasks(page, hidden, columns if "search" in wanted else [], limit=1)
+    selectable = [it for it in tasks if it["may_change"]]
+    for task in selectable:
+        task["choice"] = bulk_changes.describe_choice(task)
+    return context | bulk_changes.describe_form(page) if selectable else context
 
 
 def _choose_columns(page: ViewPage) -> HttpResponse:
     back_url = page.url("tasks", **read_filter(page))
     try:
-        page.change(
-            "choose_task_columns", body={"columns": list(filter(str.strip, page.request.POST.getlist("column")))}
-        )
+        columns = resolve_labels(read_options(page), page.request.POST.getlist("column"))
+        page.change("choose_task_columns", body={"columns": columns})
     except InvalidRequest as error:
         return _show_list(page, error.message)
     return redirect(back_url)
@@ -223,15 +245,18 @@ def task_act(page: ViewPage, key: int) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.TASKS_WORK)
 def task_change(page: ViewPage, key: int) -> HttpResponse:
-    """Hand a task over, or change its due date and priority."""
+    """Hand a task over, or change its dates and priority."""
     origin = read_origin(page)
     task, posted, zone = page.query("tasks", key), page.request.POST, reader_zone(page.request)
-    due = task["due_at"] and task["due_at"].astimezone(zone).replace(tzinfo=None, second=0, microsecond=0)
-    initial = {"expected_assignee": task["assignee"] or "", "due_at": due, "priority": task["priority"]}
+    initial = {"expected_assignee": task["assignee"] or "", "priority": task["priority"]}
+    for name in _DATES:
+        initial[name] = task[name] and task[name].astimezone(zone).replace(tzinfo=None, second=0, microsecond=0)
     hand_over = HandOverForm(posted.dict() if "assignee" in posted else None, initial=initial)
     hand_over.offer(list_colleagues(page.actor, page.cluster.row.pk))
     schedule = TaskScheduleForm(posted if "priority" in posted else None, initial=initial)
     schedule.fields["due_at"].help_text = f"In the time zone {zone}."
+    if not page.can_use(Feature.TASK_QUEUES):
+        del hand_over.fields["comment"], schedule.fields["follow_up_at"]
     if hand_over.is_valid() and _submit(page, hand_over, "assign_task", key, hand_over.cleaned_data):
         messages.success(page.request, "Task handed over.")
         return redirect(link_origin(page, origin))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
 from http import HTTPStatus
 
 from django import forms
@@ -13,22 +12,18 @@ from django.http import HttpResponse, JsonResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
 
-from common.errors import Conflict, ControlPlaneError, NotFound
+from common.errors import NotFound
 from console.views.common import call_service, status_of
 from console.workflows.model_forms import answers_script, ask_for_validation, is_from_script, refuse_script
-from console.workflows.page import Json, ViewPage, view_page
-from console.workflows.tasks.task_filters import link_origin, read_origin, to_query
+from console.workflows.page import ViewPage, view_page
+from console.workflows.tasks.bulk_changes import describe_choice, find_tomorrow
+from console.workflows.tasks.next_task import open_next
+from console.workflows.tasks.task_filters import link_origin, read_origin
+from console.workflows.tasks.task_notes import MAX_COMMENT_LENGTH
 from console.workflows.typed_variables import VariablesField
 from console.workflows.values import present_value
+from provisioning.domain.releases import Feature
 from tenants.roles import Permission
-
-_MAX_PAGES = 3
-# Where the next task comes from, for each list. A list with colleagues' tasks may begin with many of those.
-_NEXT_LISTS = {
-    "mine": ("mine", "unassigned"),
-    "groups": ("groups", "waiting"),
-    "unassigned": ("unassigned",),
-}
 
 
 class TaskResultForm(forms.Form):
@@ -55,7 +50,7 @@ def task(page: ViewPage, key: int) -> HttpResponse:
         return JsonResponse({"problem": problem, "has_ended": True}, status=HTTPStatus.NOT_FOUND)
     if is_completed:
         if "open_next" in page.request.POST:
-            return _open_next(page, key, origin)
+            return open_next(page, key, origin)
         messages.success(page.request, "Task completed.")
         return redirect(link_origin(page, origin))
     refuse_script(page, form)
@@ -73,47 +68,13 @@ def task(page: ViewPage, key: int) -> HttpResponse:
         "has_ended": found["task"]["state"] != "open",
         "is_read_only": not found["task"]["may_complete"],
         "is_link": bool(re.match("https?://", shown["reference"], re.IGNORECASE)),
+        "has_queues": page.can_use(Feature.TASK_QUEUES),
+        "choice": describe_choice(found["task"]),
+        "tomorrow": find_tomorrow(page),
+        "max_comment_length": MAX_COMMENT_LENGTH,
         "may_read": Permission.WORKFLOWS_READ in page.actor.permissions,
     }
     return page.render("forms/task", context, status_of(form))
-
-
-def _open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpResponse:
-    """Claim and open the first task of the list that the member can complete."""
-    wanted = {"list": "mine"} | origin
-    try:
-        for name in _NEXT_LISTS.get(wanted["list"], ("waiting",)):
-            for found in _list_tasks(page, to_query(page, wanted, name)):
-                # A history that lags still lists the completed task.
-                if found["may_complete"] and found["key"] != str(completed) and _claim(page, found):
-                    advice = " It is now yours, so release it if you stop here." if found["may_claim"] else ""
-                    messages.success(page.request, f"Task completed. This is the next one.{advice}")
-                    return redirect(page.url("task", found["key"], **wanted))
-    except ControlPlaneError:
-        messages.success(page.request, "Task completed. The next one could not be looked up.")
-    else:
-        messages.success(page.request, "Task completed. No other task in this list waits for you.")
-    return redirect(link_origin(page, origin))
-
-
-def _list_tasks(page: ViewPage, query: Json) -> Iterator[Json]:
-    """Yield the tasks of the first pages. Colleagues may have claimed a whole page a moment ago."""
-    for _ in range(_MAX_PAGES):
-        listed = page.query("tasks", **query)
-        yield from listed["items"]
-        if not listed["next_cursor"]:
-            return
-        query = query | {"cursor": listed["next_cursor"]}
-
-
-def _claim(page: ViewPage, listed: Json) -> bool:
-    """Claim a task, and return False if it has ended or become a colleague's since the history listed it."""
-    if listed["may_claim"] or listed["is_mine"]:
-        try:
-            page.change("claim_task", listed["key"])
-        except (Conflict, NotFound):
-            return False
-    return True
 
 
 def _explain_absence(page: ViewPage, key: int) -> str:

@@ -50,6 +50,7 @@ from flowplane_engine.view.stalls.ranking import rank
 from flowplane_engine.view.stalls.shared_rows import SharedRows
 from flowplane_engine.view.stalls.shortages import Shortages
 from flowplane_engine.view.tasks.counters import TaskCounters
+from flowplane_engine.view.tasks.notes import NOTE_TABLES, delete_unused_notes
 from flowplane_engine.view.tasks.options import ChosenColumns
 
 if TYPE_CHECKING:
@@ -142,6 +143,7 @@ class View:
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.task_counters = TaskCounters(database)
+        database.executescript(NOTE_TABLES)
         self.sharing = SettingsSharing(self)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.all_stalls, self.monitors.list_unevaluated)
@@ -193,9 +195,15 @@ class View:
         deletions = find_early_deletions(self.database, progress.now)
         return [*of_nodes, *rank(in_workflows), *lags, *deletions, *self.sender_keys.find_stalls(), *unreadable]
 
+    def delete_leftovers(self) -> None:
+        """Delete the replicated rows that have outlived their instances or tasks."""
+        self.repairs.delete_old(self.retention_time)
+        if self.follower.state is ViewState.CURRENT:
+            delete_unused_notes(self.database, self.follower.as_of)
+
     def _forget_copies(self) -> None:
         self.stalls.forget()
-        self.repairs.delete_old(self.retention_time)
+        self.delete_leftovers()
 
     async def _send_for_repair(self, command: Command) -> Response:
         # A view that continues from the replica must know that this may have been sent.

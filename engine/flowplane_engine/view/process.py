@@ -388,13 +388,12 @@ class ViewProcess:
             self._is_keeping_up = True
             # This comes first, so that no instance expires before it is in its split.
             await _run_in_steps(view.performance.catch_up())
-            now = view.retention_time
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:
                 periods = view.retention.periods
                 if await view.sharing.confirm_retention():
                     await _run_in_steps(delete_expired(view))
                 if self._is_active.is_set() and not self._progress.sealed_for:
-                    view.repairs.delete_old(now)
+                    view.delete_leftovers()
             await _run_in_steps(keep_within_limit(view))
             short_rounds = short_rounds + 1 if is_disk_short(view) else 0
             if short_rounds >= _UPKEEPS_BEFORE_EARLY_DELETION:

@@ -54,8 +54,11 @@ from flowplane_engine.view.queries.step_details import routes as step_details
 from flowplane_engine.view.sender_keys import routes as sender_keys
 from flowplane_engine.view.shared_settings import routes as shared_settings
 from flowplane_engine.view.sources import routes as sources
+from flowplane_engine.view.tasks import bulk_changes as task_bulk_changes
 from flowplane_engine.view.tasks import changes as task_changes
+from flowplane_engine.view.tasks import comments as task_comments
 from flowplane_engine.view.tasks import counters as task_counters
+from flowplane_engine.view.tasks import drafts as task_drafts
 from flowplane_engine.view.tasks import forms as task_forms
 from flowplane_engine.view.tasks import lists as task_lists
 from flowplane_engine.view.tasks import options as task_options
@@ -86,6 +89,9 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     task_options.route,
     task_counters.route,
     task_changes.route,
+    task_bulk_changes.route,
+    task_comments.route,
+    task_drafts.route,
     task_forms.route,
     attachments.route,
     attachments.cell_route,

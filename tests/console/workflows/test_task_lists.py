@@ -1,6 +1,8 @@
 """Members work on tasks through the console and REST, with a real engine that checks who they are."""
 
+import html
 import re
+from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -20,6 +22,7 @@ from tests.conftest import WebClient
 from tests.console.pages import page, text_of
 from tests.factories import make_membership, make_person, unique
 from tests.provisioning.rows import make_healthy
+from tests.task_forms import write_model
 from tests.views import view_engine
 
 __all__ = ["view_engine"]
@@ -227,3 +230,85 @@ def test_the_web_process_gives_a_counter_only_for_a_fresh_ticket(cluster, sales,
     assert [ask(it).status_code for it in ("", f"x{ticket}")] == [403, 403]
     monkeypatch.setattr(task_counters, "_TICKET_SECONDS", -1)
     assert ask(ticket).status_code == 403
+
+
+def choices(session, address):
+    return [html.unescape(it) for it in re.findall(r'name="task" value="([^"]+)"', session.get(address).text)]
+
+
+def test_a_managers_next_task_is_never_another_teams(browser, alice, tasks, sales, view_engine):
+    name = unique("Managed")
+    view_engine.add_task(name, groups=[sales.name])
+    nobodys = view_engine.add_task(name)
+    own = view_engine.add_task(name, users=[alice.user.email])
+    origin = f"?list=all&search={name}"
+    session = browser(alice)
+
+    opened = [session.post(f"{tasks}/{it}{origin}", {"open_next": ""}).url for it in ("next", own, nobodys)]
+
+    assert opened == [f"{tasks}/{own}{origin}", f"{tasks}/{nobodys}{origin}", tasks + origin]
+
+
+def test_a_postponed_task_leaves_the_list_and_is_not_served(browser, cluster, tasks, sales, workers, view_engine):
+    first, second = (view_engine.add_task(groups=[sales.name]) for _ in range(2))
+    ann = browser(workers[0])
+    ann.cookies["time_zone"] = "Europe/Berlin"
+    change = {"task": choices(ann, tasks)[0], "change": "postpone", "until": "2099-01-10"}
+
+    ann.post(page("view_task_bulk_change", cluster.pk), change)
+
+    assert view_engine.request("GET", f"/view/v1/tasks/{first}").json()["follow_up_at"] == "2099-01-09T23:00:00Z"
+    assert [listed(ann, tasks), listed(ann, f"{tasks}?postponed=yes")] == [{second}, {first}]
+    assert "1 postponed task" in text_of(ann, tasks)
+    assert second in ann.post(f"{tasks}/next?list=all").url
+
+
+def test_a_handover_of_many_names_the_task_that_a_colleague_took_meanwhile(
+    browser, cluster, tasks, sales, workers, view_engine
+):
+    taken, *free = (view_engine.add_task(groups=[sales.name]) for _ in range(3))
+    ann, ben, cy = map(browser, workers)
+    change = {"task": choices(ann, tasks), "change": "assign", "assignee": workers[2].user.email, "comment": "<b>Away"}
+    ben.post(f"{tasks}/{taken}/act")
+
+    response = ann.post(page("view_task_bulk_change", cluster.pk), change)
+
+    assert response.status_code == 409
+    assert "2 tasks handed over" in response.text
+    assert f"now assigned to {workers[1].user.email}" in response.text
+    assert listed(cy, tasks) == set(free)
+    assert "&lt;b&gt;Away" in cy.get(f"{tasks}/{free[0]}").text
+
+
+def test_a_comment_follows_its_authors_rename(api, tasks, sales, workers, view_engine):
+    task = f"/api/v1{tasks}/{view_engine.add_task(groups=[sales.name])}"
+    api(workers[0]).post(f"{task}/comments", {"text": "Called them"}, format="json")
+    workers[0].user.email = "renamed@example.com"
+    workers[0].user.save()
+    (comment,) = api(workers[1]).get(f"{task}/form").json()["comments"]
+    assert (comment["author"], comment["may_delete"]) == ("renamed@example.com", False)
+
+
+def test_a_column_is_chosen_by_its_label_and_orders_the_next_task(browser, alice, tasks, view_engine):
+    keys = [view_engine.add_task_with_form(account=it) for it in (77009, 770010)]
+    session = browser(alice)
+    session.post(tasks, {"column": ["Account", "Note"]})
+    assert listed(session, f"{tasks}?list=all&search=order+77009") == {keys[0]}
+    assert keys[1] in session.post(f"{tasks}/next?list=all&sort_column=account&order=desc").url
+
+
+def test_a_preview_warns_of_an_unknown_group(api, alice, cluster):
+    groups.create_group(actor=alice.actor, name="Finance")
+    model = write_model("typos", assignment='candidateGroups="FINANCE, financ"')
+    files = [{"name": "typos.bpmn", "content_base64": b64encode(model.encode()).decode()}]
+    address = f"/api/v1/clusters/{cluster.pk}/view/deployments?dry_run=true"
+    (warning,) = api(alice).post(address, {"files": files}, format="json").json()["files"][0]["warnings"]
+    assert re.search("no group “financ”.*Did you mean “Finance”", warning["message"])
+
+
+def test_the_engine_1_8_says_what_needs_an_upgrade(browser, api, alice, cluster, tasks, view_engine):
+    key = view_engine.add_task()
+    Cluster.objects.update(release="1.8.0")
+    for address in (f"{tasks}?list=all&search=approve", f"{tasks}/{key}"):
+        assert "the engine 1.9.0" in text_of(browser(alice), address)
+    assert "1.9.0" in api(alice).post(f"/api/v1{tasks}/{key}/comments", {"text": "Hi"}, format="json").text

@@ -106,6 +106,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])
     wait_until(lambda: read(client, f"{view}/monitors/orders/comparison")["result"])
     needs = {"value-matches": {"value": "o-1"}, "key-samples": {"processes": process, "variable_key": "order"}}
+    needs["tasks"] = {"column": "1"}
     samples = {"cursor": "1_1", "variable": "order", "element_id": "work", "element_key": int(key) + 1}
     document = SchemaGenerator().get_schema(public=True)
     served = {

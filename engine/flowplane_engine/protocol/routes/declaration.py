@@ -44,6 +44,7 @@ FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
 FIRST_TASKS: Final = Since("1.7.0", "has no task lists for members")
+FIRST_TASK_QUEUES: Final = Since("1.9.0", "keeps no comments or entries on tasks, and changes them only one by one")
 
 
 class Process(StrEnum):

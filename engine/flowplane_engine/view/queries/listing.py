@@ -45,6 +45,12 @@ def convert_items(page: Page[Any], convert: Callable[[Any], Any]) -> None:
     page["items"] = list(kept.values())
 
 
+def _read_cursor(cursor: str, *, max_digits: int) -> tuple[int, int]:
+    if (position := re.fullmatch(rf"(-?[0-9]{{1,{max_digits}}})_([0-9]{{1,18}})", cursor)) is None:
+        raise Refused(INVALID_CURSOR)
+    return int(position[1]), int(position[2])
+
+
 @dataclass(slots=True)
 class Listing:
     """The rows of one table that match some conditions, ordered by a number and then by a unique one.
@@ -102,10 +108,8 @@ class Listing:
         after = "1"
         values = self.values
         if page.cursor:
-            if (position := re.fullmatch(r"(-?[0-9]{1,18})_([0-9]{1,18})", page.cursor)) is None:
-                raise Refused(INVALID_CURSOR)
             after = f"({columns}) {'<' if is_descending else '>'} (?, ?)"
-            values = [*values, *map(int, position.groups())]
+            values = [*values, *_read_cursor(page.cursor, max_digits=18)]
         order = ", ".join(f"{column} {'DESC' if is_descending else 'ASC'}" for column in dict.fromkeys(self.order))
         queries = (
             f"SELECT {columns} {rows} AND {after} ORDER BY {order} LIMIT {limit}" for rows in self._list_sources()
@@ -121,6 +125,27 @@ class Listing:
             total = len(found)
         else:
             total = self._count(database)
+        return self._make_page(database, page, query, found, total)
+
+    def read_ranked(
+        self, database: sqlite3.Connection, page: PageQuery, query: str, ranks: dict[int, int]
+    ) -> Page[Any]:
+        """Like `read`, in an order that the caller has computed. Only the rows that have a rank are listed."""
+        is_descending = self._descends(page)
+        unique = self.order[1]
+        keys = {
+            key for rows in self._list_sources() for (key,) in database.execute(f"SELECT {unique} {rows}", self.values)
+        }
+        found = sorted(((ranks[key], key) for key in keys & ranks.keys()), reverse=is_descending)
+        total = len(found)
+        if page.cursor:
+            last = _read_cursor(page.cursor, max_digits=200)
+            found = [it for it in found if (it < last if is_descending else it > last)]
+        return self._make_page(database, page, query, found[: page.limit + 1], total)
+
+    def _make_page(
+        self, database: sqlite3.Connection, page: PageQuery, query: str, found: list[tuple[int, int]], total: int
+    ) -> Page[Any]:
         rows = [(it, item) for it in found[: page.limit] for item in read_rows(database, query, (it[1],))]
         listed = ListedPage(
             items=[item for _, item in rows],

@@ -21,6 +21,7 @@ from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import record_intervention
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
+from flowplane_engine.view.tasks.comments import CommentText, commenting
 
 route = Router[ViewRequest](FIRST_TASKS, spread=Spread.BY_KEY)
 
@@ -37,6 +38,7 @@ class TaskAssignment(TaskRelease, kw_only=True):
     """Who gets a task."""
 
     assignee: Annotated[str, msgspec.Meta(max_length=254), about("A member's verified e-mail address.")]
+    comment: Annotated[CommentText, about("For the new assignee.", blank=True, since="1.9.0")] = ""
 
 
 class CandidateReplacement(Input, kw_only=True):
@@ -50,6 +52,11 @@ class TaskUpdate(Input, kw_only=True):
     """What is left out stays as it is."""
 
     due_at: Annotated[datetime, about("Null removes it.", nullable=True)] | UnsetType | None = UNSET
+    follow_up_at: (
+        Annotated[datetime, about("Postpones the task. Null ends that.", nullable=True, since="1.9.0")]
+        | UnsetType
+        | None
+    ) = UNSET
     priority: Annotated[int, msgspec.Meta(ge=0, le=MAX_PRIORITY)] | UnsetType = UNSET
     replace_candidate: Annotated[CandidateReplacement, about("Needs `tasks:manage`.", since="1.9.0")] | None = None
 
@@ -68,9 +75,9 @@ class ChangedTask(TypedDict):
     key: str
 
 
-async def read_open_task(request: ViewRequest) -> TaskContent:
-    """Return the form and variables of the task in the path, if it is open and the caller may see it."""
-    work = TaskWork(read_caller(request), TaskAction.READ)
+async def read_open_task(request: ViewRequest, action: TaskAction = TaskAction.READ) -> TaskContent:
+    """Return the form and variables of the task in the path, if it is open and the caller may do this."""
+    work = TaskWork(read_caller(request), action)
     content = await request.view.node.fetch(commands.read_task(request.key, work))
     return msgspec.msgpack.decode(content, type=TaskContent)
 
@@ -97,21 +104,21 @@ async def assign_task(request: ViewRequest, body: TaskAssignment) -> ChangedTask
     """Hand a task over."""
     if not body.assignee.strip():
         raise Refused("The assignee is empty. To unassign a task, release it.")
-    return await _change(request, {"assignee": body.assignee.strip()}, body.expected_assignee)
+    with commenting(request, request.key, body.comment):
+        return await _change(request, {"assignee": body.assignee.strip()}, body.expected_assignee)
 
 
 @route("PATCH", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
-    """Change a task's due date, priority or candidate users."""
+    """Change a task's dates, priority or candidate users."""
     if body.priority is UNSET:
         changes = {}
     else:
         changes = {"priority": str(body.priority)}
     if body.due_at is not UNSET:
-        # A browser sends a typed "27" as the year 0027, which the lists would show as 1970.
-        if body.due_at and to_ms(body.due_at) < 0:
-            raise Refused("The due date is before 1970. Enter all four digits of its year.")
-        changes["dueDate"] = body.due_at.isoformat() if body.due_at else ""
+        changes["dueDate"] = write_date(body.due_at, "due date")
+    if body.follow_up_at is not UNSET:
+        changes["followUpDate"] = write_date(body.follow_up_at, "follow-up date")
     if replacement := body.replace_candidate:
         request.require(Scope.MANAGE_TASKS)
         names = replacement.user, replacement.successor.strip()
@@ -119,7 +126,7 @@ async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
             request, TaskWork(read_caller(request), TaskAction.CHANGE, changes, replaced_candidate=names)
         )
     if not changes:
-        raise Refused("Give due_at, priority or both.")
+        raise Refused("Give due_at, follow_up_at or priority.")
     return await _change(request, changes)
 
 
@@ -145,6 +152,14 @@ async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTa
     return await _send(request, work)
 
 
+def write_date(moment: datetime | None, noun: str) -> str:
+    """Return a date as a task's attribute. Raises `Refused`."""
+    # A browser sends a typed "27" as the year 0027, which the lists would show as 1970.
+    if moment and to_ms(moment) < 0:
+        raise Refused(f"The {noun} is before 1970. Enter all four digits of its year.")
+    return moment.isoformat() if moment else ""
+
+
 async def _check_form(request: ViewRequest, submission: bytes) -> None:
     """The view checks, so that a form's expressions and patterns cannot hold up the task's partition."""
     task = await read_open_task(request)
@@ -158,16 +173,15 @@ async def _change(request: ViewRequest, changes: dict[str, str], expected: str |
 
 
 async def _send(request: ViewRequest, work: TaskWork) -> ChangedTask:
-    await request.view.node.fetch(commands.work_on_task(request.key, work))
-    _record(request, work)
+    await send_work(request, request.key, work)
     return {"key": str(request.key)}
 
 
-def _record(request: ViewRequest, work: TaskWork) -> None:
+async def send_work(request: ViewRequest, key: int, work: TaskWork) -> None:
+    """Have a task's partition do the work, and note who has asked for it. Raises `Refused`."""
+    await request.view.node.fetch(commands.work_on_task(key, work))
     kind = f"{work.action}_task"
     if work.action is TaskAction.CHANGE:
         kind = {None: "update_task", "": "unassign_task"}.get(work.changes.get("assignee"), "assign_task")
-    if place := request.database.execute(
-        "SELECT instance, owner FROM user_tasks WHERE key = ?", (request.key,)
-    ).fetchone():
+    if place := request.database.execute("SELECT instance, owner FROM user_tasks WHERE key = ?", (key,)).fetchone():
         record_intervention(request, kind, *place)

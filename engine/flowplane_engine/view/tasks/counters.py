@@ -8,11 +8,11 @@ import msgspec
 
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since
-from flowplane_engine.protocol.types import PageQuery, about
+from flowplane_engine.protocol.types import Input, PageQuery, about
 from flowplane_engine.view.history.follower import ViewState
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide
-from flowplane_engine.view.tasks.lists import open_list
+from flowplane_engine.view.tasks.lists import Postponed, open_list
 
 _MAX_MEMBERS: Final = 2000
 # Of each list, so many of the newest tasks count, and as many of those that were due last.
@@ -54,6 +54,12 @@ class TaskCounters:
         return counter
 
 
+class TaskCounterQuery(Input, kw_only=True):
+    """Which tasks count. Without the postponed ones, a task is new on its follow-up date."""
+
+    postponed: Postponed = ""
+
+
 class TaskCounter(TypedDict):
     """Whether there is new work for you."""
 
@@ -72,7 +78,7 @@ class _CellCounter(TaskCounter):
     has_tasks: bool
 
 
-def _advance(request: _Request) -> _CellCounter:
+def _advance(request: _Request, query: TaskCounterQuery) -> _CellCounter:
     # A manager also sees the tasks of others, so a token without that scope has a counter of its own.
     member = hashlib.sha256(f"{request.actor_id} {request.may(Scope.MANAGE_TASKS)}".encode()).digest()
     if request.view.follower.state in (ViewState.REBUILDING, ViewState.NO_SPACE):
@@ -81,9 +87,9 @@ def _advance(request: _Request) -> _CellCounter:
         return {"counter": counter, "has_tasks": bool(seen)}
     marks: set[int] = set()
     for name in (Inbox.MINE, Inbox.UNASSIGNED):
-        newest = open_list(request, name, "newest")
+        newest = open_list(request, name, "newest", query.postponed)
         marks.update(key for _, key in newest.find(request.database, PageQuery(), _WATCHED_TASKS))
-        overdue = open_list(request, name, "due")
+        overdue = open_list(request, name, "due", query.postponed)
         overdue.require("due < ?", request.now)
         # An overdue task has a second mark, so that it is new again.
         marks.update(-key for _, key in overdue.find(request.database, PageQuery(order="desc"), _WATCHED_TASKS))
@@ -98,6 +104,6 @@ def _merge_counters(_request: _Request, parts: list[_CellCounter]) -> TaskCounte
 
 # Any change of the counter leads to a mail, also one that comes from a missing cell.
 @route("GET", "task-counter", scopes=(Scope.WORK_TASKS,), part=_advance, merge=_merge_counters, is_strict=True)
-def get_task_counter(request: _Request) -> TaskCounter:
+def get_task_counter(request: _Request, query: TaskCounterQuery) -> TaskCounter:
     """Read a counter that rises when there is new work for you."""
-    return _merge_counters(request, [_advance(request)])
+    return _merge_counters(request, [_advance(request, query)])

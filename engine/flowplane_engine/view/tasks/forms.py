@@ -1,6 +1,6 @@
 """A task's form, with the variables and files that it shows."""
 
-from typing import Annotated, TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
 import msgspec
 
@@ -14,8 +14,10 @@ from flowplane_engine.support.references import find_references
 from flowplane_engine.view.queries.attachments import DocumentPart, DocumentPartQuery, read_part
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.tasks.changes import read_open_task
+from flowplane_engine.view.tasks.comments import TaskComment, list_comments
+from flowplane_engine.view.tasks.drafts import TaskDraft, read_draft
 from flowplane_engine.view.tasks.lists import Task, find_task
-from flowplane_engine.view.tasks.variables import StoredForms, read_last_variables
+from flowplane_engine.view.tasks.variables import find_forms, load_form, read_last_variables
 
 route = Router[ViewRequest](FIRST_TASKS, spread=Spread.BY_KEY)
 
@@ -42,11 +44,13 @@ class TaskForm(TypedDict):
     variables: Annotated[list[TaskVariable], about("Those that the form uses, or all if the task has none here.")]
     has_all_values: Annotated[bool, about("The history may lack some of an ended task's.")]
     documents: list[TaskDocument]
+    comments: NotRequired[list[TaskComment]]
+    draft: NotRequired[TaskDraft | None]
 
 
 @route("GET", "tasks/{task_key}/form", scopes=(Scope.WORK_TASKS,))
 async def get_task_form(request: ViewRequest) -> TaskForm:
-    """Read a task's form and variables.
+    """Read a task's form, variables, comments and draft.
 
     An ended task has the values that it ended with.
     """
@@ -64,7 +68,7 @@ async def get_task_document(request: ViewRequest, query: DocumentPartQuery) -> D
 
 async def _read(request: ViewRequest) -> TaskForm:
     await request.view.node.catch_up()
-    task = find_task(request)
+    task = find_task(request, request.key)
     if task["state"] == "open":
         content = await read_open_task(request)
         form = content.form
@@ -72,7 +76,7 @@ async def _read(request: ViewRequest) -> TaskForm:
         has_all = True
     else:
         variables, has_all = _read_last_values(request, task)
-        form = await StoredForms(request).read(request.key)
+        form = await load_form(request, find_forms(request, [request.key])[request.key])
     if form.kind not in ("none", "external"):
         variables = FormFields(form.schema).select_used(variables)
     return {
@@ -81,6 +85,8 @@ async def _read(request: ViewRequest) -> TaskForm:
         "variables": [{"name": name, "value": bytes(it).decode()} for name, it in split(variables).items()],
         "has_all_values": has_all,
         "documents": [{"id": it, "file_name": name} for it, name in find_references(variables).items()],
+        "comments": list_comments(request),
+        "draft": read_draft(request) if task["state"] == "open" else None,
     }
 
 

@@ -1,11 +1,15 @@
 """The tasks that a caller may see. `changes` has the routes that change them."""
 
 from datetime import datetime
+from functools import partial
+from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal, NotRequired, TypeAlias, TypedDict, cast
 
 import msgspec
 
 from flowplane_engine.core.tasks.task_access import TaskCaller, TaskPeople
+from flowplane_engine.languages.bpmn.assignments import write_time
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router, Spread
 from flowplane_engine.protocol.task_callers import read_caller
@@ -19,10 +23,13 @@ from flowplane_engine.view.queries.business_keys import read_business_key
 from flowplane_engine.view.queries.listing import Listing, convert_items
 from flowplane_engine.view.queries.merges import merge_pages
 from flowplane_engine.view.queries.request import ViewRequest, not_found, refusing_invalid
-from flowplane_engine.view.queries.schemas import VariableColumn
-from flowplane_engine.view.queries.variable_names import pick_column
-from flowplane_engine.view.tasks.variables import TaskVariables
+from flowplane_engine.view.tasks.column_values import rank_value, write_for_search
+from flowplane_engine.view.tasks.notes import NoteKind, count_notes
+from flowplane_engine.view.tasks.variables import FormLink, TaskColumn, TaskVariables, find_forms
 
+# No index has the values that a task sees, so a search or an order by columns reads them task by task.
+MAX_COMPARED_TASKS: Final = 10_000
+_MAX_WORDS: Final = 10
 _ITEM: Final = """
 SELECT t.key, coalesce((SELECT name FROM task_names WHERE key = t.key), nullif(sd.name, ''), sd.element_id) AS name,
     sd.element_id, t.owner AS element_key,
@@ -45,7 +52,11 @@ SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = tas
     (SELECT id FROM business_ids WHERE instance = t.instance)
 ), ?) OR contains_text(coalesce((SELECT name FROM task_names WHERE key = t.key), s.name), ?)
     OR contains_text(t.assignee, ?)))"""
+_IS_POSTPONED: Final = "EXISTS (SELECT 1 FROM user_tasks WHERE key = task AND follow_up > ? AND ended IS NULL)"
 
+Postponed: TypeAlias = Annotated[
+    Literal["", "no", "yes"], about("Whether the task's follow-up date is still to come.", since="1.9.0")
+]
 Columns: TypeAlias = Annotated[list[Annotated[str, msgspec.Meta(max_length=200)]], msgspec.Meta(max_length=5)]
 
 route = Router[ViewRequest](FIRST_TASKS)
@@ -75,6 +86,15 @@ class TaskQuery(PageQuery, kw_only=True):
         Columns,
         about("Variables to show. Without `variables:read`, only those that a task's form uses.", since="1.8.0"),
     ] = []
+    words: Annotated[
+        str,
+        msgspec.Meta(max_length=256),
+        about("Each word must be in a `column`, or where `search` looks.", since="1.9.0"),
+    ] = ""
+    sort_column: Annotated[
+        str, msgspec.Meta(max_length=200), about("One of `column`, which replaces `sort`.", since="1.9.0")
+    ] = ""
+    postponed: Postponed = ""
 
 
 class Task(TypedDict):
@@ -103,13 +123,15 @@ class Task(TypedDict):
     may_claim: bool
     may_complete: bool
     may_change: bool
-    columns: NotRequired[Annotated[list[VariableColumn], about("Those that a list was asked for.")]]
+    columns: NotRequired[Annotated[list[TaskColumn], about("Those that a list was asked for.")]]
+    comment_count: NotRequired[int]
+    has_draft: NotRequired[Annotated[bool, about("Unfinished entries are kept for its form.")]]
 
 
-def find_task(request: ViewRequest) -> Task:
-    """Return the task in the path. Raises `Refused`, in the same way for another person's task as for none."""
+def find_task(request: ViewRequest, key: int) -> Task:
+    """Return a task. Raises `Refused`, in the same way for another person's task as for none."""
     caller = read_caller(request)
-    for row in read_rows(request.database, _ITEM, (request.key,)):
+    for row in read_rows(request.database, _ITEM, (key,)):
         if task := _describe(request, row, caller):
             return task
     raise not_found("You have no such task. It may have been handed over, or its history deleted.")
@@ -122,36 +144,81 @@ async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     Without `tasks:manage`, these are only those that name you or one of your groups.
     """
     caller = read_caller(request)
-    order = query.sort or ("newest" if query.list == "done" else "priority")
     with refusing_invalid():
-        paths = list(map(clean_path, query.column))
-    listing = open_list(request, query.list, order)
-    _add_filters(request, listing, query)
-    page = await request.scan(lambda scanning: listing.read(scanning.database, query, _ITEM))
+        query.column = list(map(clean_path, query.column))
+        query.sort_column = query.sort_column and clean_path(query.sort_column)
+    if query.sort_column not in ("", *query.column):
+        raise Refused("The sort_column must be one of the list's columns.")
+    if len(query.words.split()) > _MAX_WORDS:
+        raise Refused(f"Search for at most {_MAX_WORDS} words.")
+    variables = TaskVariables()
+    compared: dict[int, FormLink] = {}
+    if query.column and (query.words.strip() or query.sort_column):
+        compared = await request.scan(partial(_list_compared, query))
+        await variables.load(request, compared)
+    page = await request.scan(partial(_read_page, query, variables, list(compared)))
     convert_items(page, lambda row: _describe(request, row, caller))
-    if paths:
-        variables = TaskVariables(request)
-        names = [str(split_path(path)[0]) for path in paths]
+    if query.column:
+        await variables.load(request, find_forms(request, (int(it["key"]) for it in page["items"])))
         for item in page["items"]:
-            values = await variables.read(int(item["key"]), names)
-            item["columns"] = [pick_column(values, path) for path in paths]
+            item["columns"] = variables.read_columns(request, int(item["key"]), query.column)
     return page
 
 
 @route("GET", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,), spread=Spread.BY_KEY)
 def get_task(request: ViewRequest) -> Task:
     """Read a user task."""
-    return find_task(request)
+    return find_task(request, request.key)
 
 
-def _add_filters(request: ViewRequest, listing: Listing, query: TaskQuery) -> None:
+def _list_compared(query: TaskQuery, request: ViewRequest) -> dict[int, FormLink]:
+    found = _open_filtered(request, query).find(request.database, PageQuery(), MAX_COMPARED_TASKS + 1)
+    if len(found) > MAX_COMPARED_TASKS:
+        detail = (
+            f"Columns can be searched and sorted in a list of up to {MAX_COMPARED_TASKS:,} tasks. "
+            "Narrow this one down, such as by process or due date."
+        )
+        raise Refused(detail, HTTPStatus.UNPROCESSABLE_ENTITY, "TOO_BROAD")
+    return find_forms(request, (key for _, key in found))
+
+
+def _read_page(query: TaskQuery, variables: TaskVariables, compared: list[int], request: ViewRequest) -> Page[Any]:
+    """A value that the caller may not read counts as empty, so neither a match nor the order reveals it."""
+    matches: dict[str, list[int]] = {word: [] for word in query.words.casefold().split()}
+    paths = query.column if matches else [query.sort_column]
+    ranks = {}
+    for task in compared:
+        columns = variables.read_columns(request, task, paths)
+        text = " ".join(map(write_for_search, columns))
+        for word, tasks in matches.items():
+            if word in text:
+                tasks.append(task)
+        if query.sort_column:
+            ranks[task] = rank_value(columns[paths.index(query.sort_column)], is_descending=query.order == "desc")
+    listing = _open_filtered(request, query)
+    for word, tasks in matches.items():
+        condition = f"(+task IN (SELECT value FROM json_each(?)) OR {_HAS_TEXT})"
+        listing.require(condition, to_json(tasks), *_fill_text_test(request, word))
+    if query.sort_column:
+        return listing.read_ranked(request.database, query, _ITEM, ranks)
+    return listing.read(request.database, query, _ITEM)
+
+
+def _open_filtered(request: ViewRequest, query: TaskQuery) -> Listing:
+    order = query.sort or ("newest" if query.list == "done" else "priority")
+    listing = open_list(request, query.list, order, query.postponed)
     listing.filter_time("due", query.due_after, query.due_before)
     if query.due_after:
         listing.require("due < ?", NEVER)
     listing.filter_place(_STEP, query.process, query.element)
     if text := query.search.strip():
-        chosen = {it.id: (split_path(it.variable)[0], it.variable) for it in request.view.key_variables.values()}
-        listing.require(_HAS_TEXT, to_json(chosen), text, text, text)
+        listing.require(_HAS_TEXT, *_fill_text_test(request, text))
+    return listing
+
+
+def _fill_text_test(request: ViewRequest, text: str) -> tuple[str, ...]:
+    chosen = {it.id: (split_path(it.variable)[0], it.variable) for it in list(request.view.key_variables.values())}
+    return to_json(chosen), text, text, text
 
 
 def _name_inboxes(caller: TaskCaller, wanted: str) -> list[str]:
@@ -163,11 +230,14 @@ def _name_inboxes(caller: TaskCaller, wanted: str) -> list[str]:
     return [kind + digest for kind in kinds for digest in caller.digests]
 
 
-def open_list(request: ViewRequest, name: str, order: str) -> Listing:
+def open_list(request: ViewRequest, name: str, order: str, postponed: Postponed = "") -> Listing:
     """Return one of the caller's lists."""
     inboxes = _name_inboxes(read_caller(request), name)
     variants = [f"inbox = {quoted}" for (quoted,) in request.database.execute(_IN_USE, (to_json(inboxes),))]
-    return Listing("task_inboxes", (order, "task"), variants=variants, may_overlap=len(variants) > 1)
+    listing = Listing("task_inboxes", (order, "task"), variants=variants, may_overlap=len(variants) > 1)
+    if postponed:
+        listing.require(f"{_IS_POSTPONED} = ?", write_time(request.common_now), postponed == "yes")
+    return listing
 
 
 def _describe(request: ViewRequest, row: dict[str, Any], caller: TaskCaller) -> Task | None:
@@ -184,7 +254,10 @@ def _describe(request: ViewRequest, row: dict[str, Any], caller: TaskCaller) -> 
             row[f"{name}_at"] = to_datetime(to_ms(datetime.fromisoformat(text)))
         else:
             row[f"{name}_at"] = None
+    notes = count_notes(request.database, int(row["key"]))
     row |= {
+        "comment_count": notes[NoteKind.COMMENT],
+        "has_draft": is_open and NoteKind.DRAFT in notes,
         "business_key": read_business_key(request, int(row["instance_key"])),
         "is_mine": is_mine,
         "may_claim": is_open and not people.assignee and bool(caller.address),

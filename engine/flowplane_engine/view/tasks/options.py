@@ -1,6 +1,6 @@
 """What a member can choose for their lists of tasks, and the columns that they have chosen."""
 
-from typing import Annotated, Final, Protocol, TypeAlias, TypedDict
+from typing import Annotated, Final, NotRequired, Protocol, TypeAlias, TypedDict
 
 import msgspec
 
@@ -15,7 +15,7 @@ from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, refu
 from flowplane_engine.view.queries.variable_names import list_paths, sort_paths
 from flowplane_engine.view.settings.store import Entries
 from flowplane_engine.view.tasks.lists import Columns, open_list
-from flowplane_engine.view.tasks.variables import TaskVariables
+from flowplane_engine.view.tasks.variables import TaskVariables, find_forms
 
 MAX_MEMBERS: Final = 1000
 _SAMPLED_TASKS: Final = 2000
@@ -55,11 +55,19 @@ class TaskProcess(TypedDict):
     name: str
 
 
+class TaskField(TypedDict):
+    """A field of a task's form, whose name can be a column."""
+
+    name: str
+    label: str
+
+
 class TaskOptions(TaskColumns):
     """Your columns, and the processes and variables of your latest tasks."""
 
     processes: list[TaskProcess]
     variable_names: list[str]
+    fields: NotRequired[list[TaskField]]
 
 
 class _View(ReadSide, Protocol):
@@ -76,6 +84,7 @@ def _merge_options(_request: _Request, parts: list[TaskOptions]) -> TaskOptions:
         "columns": parts[0]["columns"],
         "processes": sorted(processes, key=lambda it: it["process_id"]),
         "variable_names": sort_paths(name for part in parts for name in part["variable_names"])[:_MAX_NAMES],
+        "fields": combine_lists((part.get("fields", []) for part in parts), "name")[:_MAX_NAMES],
     }
 
 
@@ -88,10 +97,14 @@ async def get_task_options(request: _Request) -> TaskOptions:
             key for _, key in open_list(request, name, "newest").find(request.database, PageQuery(), _SAMPLED_TASKS)
         )
     steps = request.database.execute(_STEPS, (to_json(keys),)).fetchall()
-    variables = TaskVariables(request)
+    sampled = find_forms(request, (task for task, _, _ in steps[:_SAMPLED_STEPS]))
+    variables = TaskVariables()
+    await variables.load(request, sampled)
     paths: set[str] = set()
-    for task, _, _ in steps[:_SAMPLED_STEPS]:
-        for variable, value in (await variables.read(task, [])).items():
+    labels: dict[str, str] = {}
+    for task in sampled:
+        labels = {path: it.label for path, it in variables.read_labels(task).items() if it.label} | labels
+        for variable, value in variables.read(request, task, []).items():
             paths.update(it for it in list_paths(variable, value) if len(it) <= _MAX_NAME_LENGTH)
     processes = {process_id: title for _, process_id, title in steps}
     chosen = request.view.task_columns.get(request.actor_id or "")
@@ -99,6 +112,7 @@ async def get_task_options(request: _Request) -> TaskOptions:
         "columns": list(chosen.columns) if chosen else [],
         "processes": [{"process_id": it, "name": title} for it, title in sorted(processes.items())],
         "variable_names": sort_paths(paths)[:_MAX_NAMES],
+        "fields": [{"name": path, "label": labels[path]} for path in sort_paths(labels)[:_MAX_NAMES]],
     }
 
 

@@ -33,6 +33,8 @@ LISTS = [
     "decision-results",
     "tasks",
     "tasks?sort=newest&search=order-1",
+    "tasks?column=city&sort_column=city&postponed=no",
+    "tasks?column=total&column=city&sort_column=total&order=desc&words=o+approve",
 ]
 MERGED = [
     *LISTS,

@@ -56,6 +56,7 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
     query = f"UPDATE repair_items SET message = NULL WHERE message != ? AND instance {_LISTED}"
     database.execute(query, (STOPPED, *listed))
     database.execute(f"DELETE FROM interventions WHERE instance {_LISTED}", listed)
+    database.execute(f"DELETE FROM task_notes WHERE instance {_LISTED}", listed)
     delete_instances(database, list(zip(keys)))
 
 

@@ -21,6 +21,7 @@ class Table(NamedTuple):
         span: how many consecutive row ids share an entry. It is part of the backup format.
         watched: the columns whose updates are worth a write; all by default.
         from_replica, from_backup: assignments that adapt rows to this file.
+        is_copied: a new cluster that is made from a backup gets the rows too.
     """
 
     name: str
@@ -28,6 +29,7 @@ class Table(NamedTuple):
     watched: str = ""
     from_replica: str = ""
     from_backup: str = ""
+    is_copied: bool = False
 
 
 class Rows(Part):
@@ -75,7 +77,8 @@ class Rows(Part):
         present = self.read(entry_id)
         database = self._database
         number = (int(entry_id),)
-        if present == content or origin is Origin.OTHER_CLUSTER or (present and origin is Origin.REPLICA):
+        is_foreign = origin is Origin.OTHER_CLUSTER and not self._table.is_copied
+        if present == content or is_foreign or (present and origin is Origin.REPLICA):
             return False
         if content:
             columns, rows = msgspec.msgpack.decode(content, type=tuple[list[str], list[Any]])

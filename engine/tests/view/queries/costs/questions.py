@@ -180,6 +180,8 @@ def list_view(history, path):
         for field in fields:
             if words := list_words(field.type):
                 yield from ((f"{field.name}={word}", partial(ask, **{field.name: word})) for word in words if word)
+            elif field.name == "sort_column":
+                yield f"sort_column={kind}", partial(ask, column=kind, sort_column=kind)
             elif field.name not in PageQuery.__struct_fields__:
                 yield f"{field.name}={kind}", partial(ask, **{field.name: choose(values, field.name)})
 

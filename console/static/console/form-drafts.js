@@ -1,0 +1,77 @@
+// Saves the unfinished entries of a task's form in its cluster. Until that has worked, the tab keeps them.
+window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed }) => {
+  const PAUSE_MILLISECONDS = 2000;
+  const status = document.getElementById("draft-status");
+  let { saved, revision } = host.dataset;
+  // The tab's entries count unless the cluster has got others since, which this tab has neither loaded nor sent.
+  const isNewer = kept?.form && (!saved || saved === kept.saved || saved === kept.sent);
+  let entries = isNewer ? JSON.stringify(kept.form) : saved;
+  if (kept) keep({ saved, form: isNewer ? kept.form : undefined });
+
+  const isUnsaved = () => status && entries !== saved && !isClosed();
+  const writeBody = () => {
+    keep({ sent: entries });
+    return new URLSearchParams({ form_data: entries, revision });
+  };
+
+  const send = async () => {
+    if (!isUnsaved()) return true;
+    try {
+      const hasFiles = await collect();
+      const sent = entries;
+      ({ revision } = await post(status.dataset.address, writeBody()));
+      saved = sent;
+      if (isClosed()) return true;
+      keep(entries === saved ? { saved, form: undefined } : { saved });
+      if (entries === saved) status.textContent = hasFiles ? "Entries saved" : "Entries saved, except for a file";
+      return hasFiles;
+    } catch (error) {
+      if (isClosed()) return true;
+      status.textContent = "Entries not saved";
+      explain(error);
+      return false;
+    }
+  };
+  // Each request needs the revision that the one before it has made.
+  let saving = Promise.resolve();
+  const save = () => (saving = saving.then(send));
+
+  // Looking at an unassigned task must leave nothing in it, so only the assignee's entries are saved unasked.
+  const isAutomatic = status && "automatic" in status.dataset;
+  let timer;
+  const saveSoon = () => {
+    clearTimeout(timer);
+    if (isAutomatic) timer = setTimeout(save, PAUSE_MILLISECONDS);
+  };
+  addEventListener("pagehide", () => {
+    if (!isAutomatic || !isUnsaved()) return;
+    const body = writeBody();
+    body.set("csrfmiddlewaretoken", host.closest("form").elements.csrfmiddlewaretoken.value);
+    navigator.sendBeacon(status.dataset.address, body);
+  });
+
+  // A second click goes on without the entries, so that a task whose entries cannot be saved can still be handed over.
+  let attempted;
+  document.addEventListener("click", async (event) => {
+    const control = event.target.closest("a, button");
+    if (!control?.closest("[data-saves-first]") || !isUnsaved()) return;
+    if (attempted === entries && !control.matches("[data-saves-first]")) return;
+    event.preventDefault();
+    const isSaved = await save();
+    attempted = entries;
+    if (isSaved) control.click();
+    else status.scrollIntoView({ block: "center" });
+  });
+  document.getElementById("discard-draft")?.addEventListener("submit", () => {
+    entries = saved;
+    keep(null);
+  });
+
+  const change = (form) => {
+    entries = JSON.stringify(form);
+    keep({ form });
+    if (status) status.textContent = "";
+    saveSoon();
+  };
+  return { change, saveSoon, read: () => entries };
+};
