@@ -68,7 +68,7 @@ def test_a_log_server_killed_during_a_commit(node, trigger, point):
 
 def test_a_node_killed_in_the_middle_of_a_batch_that_takes_several_records(node, trigger):
     start(node, "append-confirmed", "node", trigger)
-    node.deploy(process(start_event(), script_task("copy", "=text", "copy"), service_task("pay"), end()))
+    node.deploy(process(start_event(), script_task("copy", "=upper case(text)", "copy"), service_task("pay"), end()))
 
     trigger.touch()
     with pytest.raises(grpc.RpcError):

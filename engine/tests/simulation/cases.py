@@ -41,6 +41,15 @@ _CART = (
 _WORK = b.service_task("work", "=id")
 _WITHDRAWAL = [b.boundary("withdrawn", "work", _PAID), b.end("stopped")]
 _MANY_STEPS = b.task("many", content=b.loop(f"=for i in 1..{MAX_STEPS // 2} return i", sequential=True))
+# Nobody does this job, so its deadline ends it after this long.
+JOB_SECONDS = 2
+_RESTED = (
+    b.start(),
+    b.catch("pause", _DEADLINE),
+    b.subprocess("limited", b.start("begin"), b.catch("rest", b.timer("PT1S")), _WORK),
+    b.catch("first", _PAID),
+    [b.boundary("deadline", "limited", b.timer(f"PT{1 + JOB_SECONDS}S")), b.end("late")],
+)
 # For each kind of case, its process and what clients send to it, in this order.
 KINDS = {
     "wait": ((b.start(), b.catch("first", _PAID), b.end()), ["paid"]),
@@ -58,7 +67,10 @@ KINDS = {
     "worked": ((*_limit(_WORK), _WITHDRAWAL), ["complete"]),
     "urged": ((*_limit(_WORK, interrupting=False), _WITHDRAWAL), ["complete"]),
     "postponed": ((b.start(), b.catch("first", _PAID), _MANY_STEPS, *_race(_SENT)[1:]), ["paid", "sent"]),
+    "rested": (_RESTED, []),
 }
+# A pause would hide the jobs of the other kinds, or stop their work at any step. A call would be paused with "wait".
+PAUSABLE = KINDS.keys() - {"worked", "urged", "postponed", "rested", "wait"}
 
 
 @dataclass(frozen=True)

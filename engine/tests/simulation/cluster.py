@@ -76,6 +76,7 @@ class Cell:
         folder = DataFolder(self.path, self.layout)
         folder.open()
         self.node = SingleNode(folder, self.disk, SimulatedCapacity(DataDisk(self.path), 0), EngineClock())
+        self.node.backpressure.is_on = lambda: self.cluster.has_lagging_history
         parts = [self.node]
         if self.layout.cell_size:
             addresses = tuple(Address("127.0.0.1", cell) for cell in self.cluster.cells)
@@ -132,6 +133,7 @@ class Cluster(logging.Handler):
         self.processes = []
         self.executed_at = {}
         self.story = []
+        self.has_lagging_history = False
         self.cells = {}
         for cell in range(1, cells + 1):
             layout = Layout(cells * cell_size, cell=cell, cell_size=cell_size if cells > 1 else 0)

@@ -9,6 +9,7 @@ from flowplane_engine.core.flow.moments import PUNCTUAL_MS
 from flowplane_engine.core.limits.share_division import count_room
 from flowplane_engine.core.partitioning import partition_of_message
 from flowplane_engine.core.waits.delayed import CLOCK_TOLERANCE_MS
+from tests.simulation.cases import JOB_SECONDS
 from tests.simulation.cluster import MAX_CLOCK_OFFSET
 
 # No order is promised within the clocks' difference.
@@ -35,10 +36,31 @@ def _compare_paths(run):
         expected = run.expected.instances[case]
         if len(found) != len(expected):
             yield f"{case} has {len(found)} instances, and {len(expected)} on one partition."
+        elif case.startswith(f"{run.paused_kind}-") and not _has_ordered_pause(run, found, expected):
+            continue
         elif len(found) > 1:
             yield from _compare_sharing(run, case, found, expected)
         elif found:
             yield from _compare_path(run, case, *found, *expected)
+            if case.startswith("rested-"):
+                yield from _find_lost_job(case, *found)
+
+
+def _has_ordered_pause(run, found, expected):
+    """Return whether a pause has reached the instances in time, and no timer is close to its beginning or end."""
+    times = run.history.pause_times
+    delays = [run.history.pause_delays[instance.partition] for instance in found]
+    if any(len(it) < len(times) or max(it, default=0) > TIE_SECONDS for it in delays):
+        return False
+    deadlines = [time for instance in expected for time in instance.deadlines]
+    return all(abs(time - deadline) > 2 * TIE_SECONDS for time, deadline in product(times, deadlines))
+
+
+def _find_lost_job(case, found):
+    """A slow disk delays the batch that has the job by up to a second."""
+    created_at = found.entered_at.get("work", 0)
+    if created_at > max(found.deadlines) + 1 and found.entered_at.get("deadline", inf) < created_at + JOB_SECONDS - 1:
+        yield f"{case} got its job after the deadline, and no worker had time for it: {found.entered_at}"
 
 
 def _compare_sharing(run, case, found, expected):
@@ -48,7 +70,7 @@ def _compare_sharing(run, case, found, expected):
     ends = [Counter(it.path[-1] for it in instances) for instances in (found, expected)]
     if run.lost_cell in map(run.layout.find_cell, needed):
         del ends[0]["choose"]
-    if ends[0] - ends[1] and not _has_tie(commands, [time for it in expected for time in it.deadlines]):
+    if ends[0] - ends[1] and not _has_tie(run, commands, [time for it in expected for time in it.deadlines]):
         yield f"{case} ended at {ends[0]} instead of {ends[1]}, with its message and instances on {needed}: {commands}"
 
 
@@ -63,7 +85,7 @@ def _compare_path(run, case, found, expected):
     if run.lost_cell in map(run.layout.find_cell, needed):
         # The instance may wait forever, but it must not go another way.
         path = path[: len(found.path)]
-    if found.path != path and not _has_tie(commands, expected.deadlines):
+    if found.path != path and not _has_tie(run, commands, expected.deadlines):
         sent = ", ".join(f"{it.action} ({it.seconds} s) at {it.at:.3f}" for it in commands)
         yield (
             f"{case} took another path on partition {found.partition}, with its messages on {home}: {sent}\n"
@@ -71,7 +93,10 @@ def _compare_path(run, case, found, expected):
         )
 
 
-def _has_tie(commands, deadlines):
+def _has_tie(run, commands, deadlines):
+    if commands[0].kind == run.paused_kind:
+        # Timers fire at the pause's end.
+        deadlines = deadlines + run.history.pause_times[1:]
     times = [command.at for command in commands]
     starts = [command.at for command in commands if command.action == "start"]
     signals = [command.at for command in commands if command.action == "signal"]
@@ -114,8 +139,9 @@ def _find_excess(run):
         active = sum(it.ended_at > now + TIE_SECONDS for it in earlier)
         if active > max(limit.concurrent or inf for limit in limits):
             yield f"{active} jobs were active at {now:.3f}, despite {limits}."
+        now = activation.counted_at
         limits = _list_possible_limits(run, now - 1 - TIE_SECONDS, now + TIE_SECONDS)
-        started = sum(it.began_at > now - 1 + TIE_SECONDS for it in earlier)
+        started = sum(now - 1 + TIE_SECONDS < it.counted_at <= now for it in run.history.activations)
         if None not in limits and started > max(limit.per_period or inf for limit in limits):
             yield f"{started} jobs were activated in the second before {now:.3f}, despite {limits}."
 

@@ -6,8 +6,9 @@ from contextlib import suppress
 from dataclasses import replace
 
 from flowplane_engine.core.records.requests import JobAmount
+from flowplane_engine.node.gateway.own_protocol import ProcessPause
 from tests.simulation import faults, jobs
-from tests.simulation.cases import KINDS, REFUSALS, deploy, plan_case
+from tests.simulation.cases import KINDS, PAUSABLE, REFUSALS, deploy, plan_case
 from tests.simulation.cluster import simulate
 from tests.simulation.history import History
 from tests.simulation.loop import sleep_until
@@ -25,6 +26,7 @@ class Run:
 
     Attributes:
         lost_cell: the cell with the fault that never ends, or None.
+        paused_kind: the process that a person pauses for a while, or None.
         commands: those that took effect, with the times at which they did.
         new_work: for each partition of a healthy cell, whether it has accepted an instance at `CALM_AT`.
         waiting_jobs: how many jobs each of these partitions has left at the end.
@@ -42,12 +44,15 @@ class Run:
         self.faults = 0
         self._kinds = chance.sample(kinds, min(len(kinds), 3))
         self._limits_jobs = chance.random() < 0.4
+        self.paused_kind = self._kinds[0] if self._kinds[0] in PAUSABLE and chance.random() < 0.4 else None
         simulate(self._run_cells, seed, cells, cell_size)
         self.expected = simulate(self._run_oracle, seed, cells=1)
 
     async def _run_cells(self, cluster):
         chance = self._chance
         self.layout = cluster.layout
+        cluster.has_lagging_history = chance.random() < 0.25
+        pause_times = sorted(chance.uniform(BEGINS_AT, FAULTS_END_AT + 10) for _ in range(2))
         await deploy(cluster, [*self._kinds, "job"])
         planned = []
         for number in chance.sample(range(1000), CASES):
@@ -58,6 +63,7 @@ class Run:
             *(self._disturb(cluster, cell) for cell in cluster.cells.values()),
             *(self._give_work(cluster, partition) for partition in self.layout.all_partition_ids),
             self._change_limits(cluster),
+            self._pause(cluster, pause_times if self.paused_kind else []),
             sleep_until(ENDS_AT - 6),
         )
         healthy = [cell for cell in cluster.cells.values() if cell.number != self.lost_cell]
@@ -89,6 +95,15 @@ class Run:
         with suppress(*REFUSALS):
             await command.send(self._chance.choice(running or cells))
             self.acknowledged.add(command.name)
+
+    async def _pause(self, cluster, times):
+        async def change(at, is_paused):
+            await sleep_until(at)
+            cluster.note(f"{self.paused_kind} is to be {'paused' if is_paused else 'resumed'}")
+            with suppress(*REFUSALS):
+                await cluster.cells[1].call("PauseProcess", ProcessPause(self.paused_kind, is_paused))
+
+        await asyncio.gather(*map(change, times, (True, False)))
 
     async def _disturb(self, cluster, cell):
         chance = self._chance
@@ -128,5 +143,7 @@ class Run:
                 await command.send(cluster.cells[1])
 
         await deploy(cluster, self._kinds)
-        await asyncio.gather(*map(send, self.commands), sleep_until(ENDS_AT))
+        await asyncio.gather(
+            *map(send, self.commands), self._pause(cluster, self.history.pause_times), sleep_until(ENDS_AT)
+        )
         return History(cluster.written)

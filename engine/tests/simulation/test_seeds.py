@@ -16,3 +16,21 @@ def test_cells_keep_the_guarantees(seed):
 
 def test_a_seed_repeats_every_record_at_the_same_time():
     assert Run(9).written == Run(9).written
+
+
+@pytest.mark.parametrize(
+    ("defect", "kind", "violation"),
+    [
+        ("waits.turns.Turns._find_unheard", "gateway", "took another path"),
+        ("limits.share_division._count_reserves", "wait", "jobs waiting"),
+        ("flow.moments.Moments._extend_deadlines", "rested", "no worker had time"),
+    ],
+    ids=["timers do not wait", "cells keep no share", "late jobs get no time"],
+)
+@pytest.mark.faults
+def test_the_seeds_find_a_defect(monkeypatch, defect, kind, violation):
+    monkeypatch.setattr(f"flowplane_engine.core.{defect}", lambda *_: {})
+
+    found = (it for seed in range(100) for it in find_violations(Run(seed, [kind])))
+
+    assert any(violation in it for it in found)

@@ -29,6 +29,7 @@ from flowplane_engine.core.state.formats import (
     require_format,
 )
 from flowplane_engine.core.tables.files import Form, read_models
+from flowplane_engine.core.variables.output_collections import passes_collection
 from flowplane_engine.languages.bpmn.cron import is_cron
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Element, EventType, Process, ResourceKind
@@ -151,12 +152,12 @@ class Deployments:
     def _describe(self, name: str, model: Model, last_key: int) -> Deployed:
         latest = self._find_latest(model)
         if isinstance(latest, Process):
-            of_forms = warn_of_forms(self._state, latest)
+            of_version = [*warn_of_forms(self._state, latest), *_warn_of_missing_collections(latest)]
         else:
-            of_forms = []
+            of_version = []
         warnings = drop_provided(model.warnings, self._state.cluster_variables.platform)
         warnings += warn_of_ignored_priorities(self._state, model)
-        return Deployed(latest, name, [*of_forms, *warnings], is_new=latest.key > last_key)
+        return Deployed(latest, name, [*of_version, *warnings], is_new=latest.key > last_key)
 
     def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
         """Return the models that get a new version, and bind the processes to their targets.
@@ -308,6 +309,7 @@ class Deployments:
             process.bound,
             is_camunda7=process.is_camunda7,
             has_job_priorities=process.has_job_priorities,
+            copies_collections=passes_collection(process) and self._tokens.can_use_format(OUTAGES_FORMAT),
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -324,6 +326,8 @@ class Deployments:
         if not self._state.catalogue.has_had(process.key):
             if process.is_camunda7 or process.has_job_priorities:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+            if process.copies_collections:
+                require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._check_order(process.key, self._state.latest.get(process.process_id))
             self._tokens.emit(ProcessDeployed(*astuple(process)))
 
@@ -368,6 +372,17 @@ def kind_of(model: Model | AddForm) -> ResourceKind:
 def is_camunda7(model: Model | AddForm) -> bool:
     """Return whether a model is read as Camunda 7. Forms are the same in both dialects."""
     return isinstance(model, Process | DecisionFile) and model.is_camunda7
+
+
+def _warn_of_missing_collections(version: Process) -> list[ModelWarning]:
+    if version.copies_collections or not passes_collection(version):
+        return []
+    message = (
+        f"Version {version.version} was deployed before all nodes ran release 1.9.0, so its called processes lack a "
+        "large output collection that they do not name. In the next version each gets a copy, or an incident if that "
+        "does not fit."
+    )
+    return [ModelWarning(version.id, WarningCode.IGNORED_SETTING, message)]
 
 
 def warn_of_ignored_priorities(state: State, model: Model) -> list[ModelWarning]:

@@ -82,7 +82,7 @@ class Calls:
             ]
             collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
             size = values.visible_size(instance) + collected_bytes
-            if bodies and size > MAX_VISIBLE_BYTES and not self._keeps_earlier_rules(instance):
+            if bodies and size > MAX_VISIBLE_BYTES and element.process.copies_collections:
                 _check_size(instance, name_collection(bodies[0]))
             self._tokens.budgets.require_growth(instance, size)
 
@@ -99,9 +99,9 @@ class Calls:
     def _inherits_collection(self, instance: ElementInstance, called: Process, body: ElementInstance) -> bool:
         """Return whether a called process gets the output collection of a multi-instance activity around its call.
 
-        Earlier releases left out a large one that the process never names. A copy must not stop their instances.
+        Earlier releases left out a large one that the process never names. A copy must not stop their versions.
         """
-        if not self._keeps_earlier_rules(instance):
+        if instance.element.process.copies_collections:
             return True
         assert body.loop is not None
         assert body.element.loop is not None
@@ -113,9 +113,6 @@ class Calls:
         fits = size <= _MAX_INHERITED_BYTES and size * at_once <= self._tokens.budgets.instance_bytes // 2
         # In an earlier format, the log would have the whole collection for each item.
         return fits and self._tokens.can_use_format(OUTAGES_FORMAT)
-
-    def _keeps_earlier_rules(self, instance: ElementInstance) -> bool:
-        return self._state.format < OUTAGES_FORMAT or instance.root.key <= self._state.last_key_before_format_7
 
     def _count_calls(self, instance: ElementInstance) -> int:
         """Return how many calls lead to a call activity. The last count is cached, so deep recursion stays cheap."""

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.flow.race_facts import find_race_facts
 from flowplane_engine.core.records.events import BranchEnded, JobCreated, Moment, TimerRepeated
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
-from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.core.tables.instances import Job, MessageSubscription, SignalSubscription, Timer
 from flowplane_engine.languages.bpmn.graph import TimerKind
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Container, Iterator, Sequence
 
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.state.state import State
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 PUNCTUAL_MS: Final = 1000
 # A loop around a timer makes up for at most this many missed rounds, or it would spin after a long suspension.
 _MAX_MISSED_ROUNDS: Final = 1000
+# Each late job looks at its parallel branches, which takes quadratic time.
+_MAX_BRANCHES: Final = 1000
 
 
 class Moments(dict[int, Moment]):
@@ -73,31 +75,39 @@ class Moments(dict[int, Moment]):
         A timer beside a new job gets its full time: it may limit the wait for the reply to what that job sends.
         """
         state = self._state
-        if self._backdated:
-            jobs = (state.waits.get(event.key) for event in events if type(event) is JobCreated)
-            working = {job.owner.root.key for job in jobs if job is not None}
+        if self._backdated or any(self.is_late(moment.time) for moment in self.values()):
+            created = (state.waits.get(event.key) for event in events if type(event) is JobCreated)
+            jobs = {job.key: job.owner for job in created if job is not None}
+            working = {owner.root.key for owner in jobs.values()}
             for timer, delay in self._backdated:
                 if timer.key in state.waits and (timer.owner.root.key in working or self._would_spin(timer, delay)):
                     self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
+            # These timers have their full time now.
+            seen = {timer.key for timer, _ in self._backdated}
             self._backdated.clear()
-        if any(self.is_late(moment.time) for moment in self.values()):
-            for event in events:
-                if type(event) is JobCreated and (new_job := state.waits.get(event.key)) is not None:
-                    self._extend_deadlines(new_job.owner)
+            for owner in jobs.values():
+                self._extend_deadlines(owner, jobs, seen)
         self.clear()
 
-    def _extend_deadlines(self, instance: ElementInstance) -> None:
-        """Give the job behind a late message the time that it would have had, in scopes that wait for nothing else."""
+    def _extend_deadlines(self, instance: ElementInstance, new_jobs: Container[int], seen: set[int]) -> None:
+        """Give a late job the time that it would have had, if a deadline has passed before any worker could get it."""
         now = self._state.now
         moment = self.get(instance.root.key)
-        if moment is None or moment.is_of_timer or not self.catches_up(instance, moment.time):
+        if moment is None or not (self.is_late(moment.time) and self.catches_up(instance, moment.time)):
             return
-        scope = instance.parent
-        while scope is not None and scope.child_count == 1:
-            for wait in scope.waits:
-                if isinstance(wait, Timer) and moment.time < wait.due <= now:
-                    self._emit(TimerRepeated(wait.key, wait.due + now - moment.time, wait.repetitions))
-            scope = scope.parent
+        timers = {
+            timer: ends for timer, ends in _list_timers_around(instance, new_jobs, seen) if timer.due > moment.time
+        }
+        passed = [timer.due for timer, ends in timers.items() if ends and timer.due <= now]
+        if not passed:
+            return
+        delay = now - moment.time
+        last_deadline = max(passed) + delay
+        # The other timers keep their order with the deadlines.
+        for timer in timers:
+            if timer.due <= last_deadline and timer.key not in seen:
+                seen.add(timer.key)
+                self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
 
     def find_cycle_time(self, timer: Timer) -> int:
         """Return the time after which a cycle repeats. A short one makes up for the repetitions that it has missed."""
@@ -127,3 +137,31 @@ class Moments(dict[int, Moment]):
         if instance.branch_ended_at > self.find_time(instance) and (moment := self.get(instance.root.key)):
             time = min(instance.branch_ended_at, self._state.now)
             self[instance.root.key] = Moment(time, backdates_timers=moment.backdates_timers)
+
+
+def _list_timers_around(
+    inner: ElementInstance, new_jobs: Container[int], seen: set[int]
+) -> Iterator[tuple[Timer, bool]]:
+    """Yield the timers around and beside a job, each with whether it can end that job. Add their scopes to `seen`.
+
+    This stops at a scope that also waits for an event or an earlier job, which must not win by a later deadline.
+    """
+    while (scope := inner.parent) is not None and scope.key not in seen and scope.child_count <= _MAX_BRANCHES:
+        seen.add(scope.key)
+        beside = []
+        for wait in (
+            wait for child in scope.children if child is not inner for it in child.walk() for wait in it.waits
+        ):
+            if isinstance(wait, Timer):
+                beside.append(wait)
+            elif isinstance(wait, Job | MessageSubscription | SignalSubscription) and wait.key not in new_jobs:
+                return
+        yield from ((timer, _is_disruptive(timer)) for timer in beside)
+        for wait in scope.waits:
+            if isinstance(wait, Timer):
+                yield wait, wait.element.is_interrupting or _is_disruptive(wait)
+        inner = scope
+
+
+def _is_disruptive(timer: Timer) -> bool:
+    return timer.element.index in find_race_facts(timer.element.process).disruptive

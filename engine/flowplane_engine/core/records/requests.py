@@ -27,6 +27,7 @@ class AddProcess(_Request, tag=1):
     bound: dict[str, int] = {}
     is_camunda7: bool = False
     has_job_priorities: bool = False
+    copies_collections: bool = False
 
 
 class Subscribe(_Request, tag=2, omit_defaults=True):

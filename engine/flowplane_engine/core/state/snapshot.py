@@ -75,7 +75,6 @@ def list_memory(state: State) -> rows.Tables:
         loans=state.loans,
         shared_topics=sorted(state.shared_topics),
         deferred_requests=state.deferred_requests,
-        last_key_before_format_7=state.last_key_before_format_7,
     )
 
 
@@ -123,7 +122,6 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.loans = tables.loans
     state.shared_topics = set(tables.shared_topics)
     state.deferred_requests = tables.deferred_requests
-    state.last_key_before_format_7 = tables.last_key_before_format_7
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:

@@ -155,8 +155,6 @@ class State:
         # When a tree was last stopped or continued, or a pause has begun or ended whose times `Controls.pauses` lacks.
         # No snapshot has this.
         self.untimed_change_at = 0
-        # The instances up to this key keep an earlier release's rules (`core.execution.calls`).
-        self.last_key_before_format_7 = 0
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -323,8 +321,6 @@ class State:
             self.make_latest(self.processes[event.key])
 
     def _raise_format(self, event: e.FormatRaised) -> None:
-        if self.format < OUTAGES_FORMAT <= event.format:
-            self.last_key_before_format_7 = self.last_key
         self.format = event.format
 
     def _change_freeze(self, event: e.FreezeChanged) -> None:

@@ -146,6 +146,7 @@ class ProcessVersions(Mapping[int, Process]):
             has_job_priorities=row.has_job_priorities,
         )
         process.resource_name = row.resource_name
+        process.copies_collections = row.copies_collections
         process.start_messages = row.start_messages
         process.bound = row.bound
         self._compiled[row.key] = process

@@ -61,6 +61,7 @@ class ProcessRow(_Row):
     bound: dict[str, int] = {}
     is_camunda7: bool = False
     has_job_priorities: bool = False
+    copies_collections: bool = False
 
 
 class InstanceRow(_Row):
@@ -237,7 +238,6 @@ class Tables(_Row):
     loans: dict[int, Loans] = {}
     shared_topics: list[int] = []
     deferred_requests: list[RequestDeferred] = []
-    last_key_before_format_7: int = 0
 
 
 _encoder = msgspec.msgpack.Encoder()

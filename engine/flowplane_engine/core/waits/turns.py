@@ -25,7 +25,6 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.holds import BUFFERED_RANK, LIVE_RANK, TIMER_RANK, Turn, find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription, PostponedStep, SignalSubscription, Timer
-from flowplane_engine.core.variables.output_collections import passes_collection
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
@@ -68,7 +67,6 @@ class Turns:
         self._state = tokens.state
         self._versions = 0
         self._has_listeners = False
-        self._passes_collections = False
         self.restart()
 
     def restart(self) -> None:
@@ -85,19 +83,15 @@ class Turns:
         self._controls = self._state.controls
 
     def should_raise_format(self) -> bool:
-        """Return whether data format 7 may be needed and all nodes read it. An outage would hide the latter.
-
-        Holds need it, and so do the instances that always pass their collections on (`core.execution.calls`).
-        """
+        """Return whether holds may be needed and all nodes read them. An outage would hide the latter."""
         state = self._state
-        if state.format >= OUTAGES_FORMAT:
+        if state.format >= OUTAGES_FORMAT or not state.outboxes:
             return False
         if self._versions != len(state.processes):
             self._versions = len(state.processes)
             self._has_listeners |= any(find_race_facts(process).listens for process in state.latest.values())
-            self._passes_collections |= any(map(passes_collection, state.latest.values()))
-        may_hold = state.outboxes and (self._has_listeners or state.message_subscriptions or state.remote_subscriptions)
-        return bool(may_hold or self._passes_collections) and self._tokens.can_use_format(OUTAGES_FORMAT)
+        may_listen = self._has_listeners or state.message_subscriptions or state.remote_subscriptions
+        return bool(may_listen) and self._tokens.can_use_format(OUTAGES_FORMAT)
 
     def raise_format(self) -> None:
         """Raise the data format if `should_raise_format` says so."""

@@ -80,16 +80,18 @@ def test_a_worker_gets_a_large_one_whether_or_not_it_names_it():
 
 
 def call_each(count, *, is_earlier=False, sequential=True, inputs=None, passed=None, variables=None):
-    """With `is_earlier`, the instance starts before the cluster's upgrade is done."""
+    """With `is_earlier`, the version is deployed before the cluster's upgrade is done."""
     each = b.loop(f"=for i in 1..{count} return i", "item", "votes", "=answer", sequential=sequential)
     child = b.process(b.start(), service_task("child", inputs=inputs or {}), process_id="called")
     parent = b.process(b.start(), service_task("first"), b.call("call", "called", loop=each, inputs=passed or {}))
     scenario = Scenario(child, checks_each_command=False)
     scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=6 if is_earlier else 7))
     scenario.do(scenario.engine.deploy, [("parent.bpmn", parent)])
-    scenario.start(variables or {})
     scenario.engine.take_over(MemoryLimits())
-    scenario.wait(1)
+    (again,) = scenario.do(scenario.engine.deploy, [("parent.bpmn", parent)])
+    assert ("lack a large output collection" in str(again.warnings)) is is_earlier
+    scenario.restore_from_snapshot()
+    scenario.start(variables or {})
     scenario.check()
     return scenario
 
@@ -109,7 +111,7 @@ def answer_first_call(scenario, size):
         (3_500_000, {"n": "=votes[2]"}, True, True),
     ],
 )
-def test_only_the_calls_of_an_earlier_instance_can_lack_a_large_one(size, inputs, is_earlier, is_copied):
+def test_only_the_calls_of_an_earlier_version_can_lack_a_large_one(size, inputs, is_earlier, is_copied):
     scenario = call_each(30, is_earlier=is_earlier, inputs=inputs)
 
     answer_first_call(scenario, size)
@@ -128,7 +130,7 @@ def test_one_that_would_overfill_a_called_process_is_an_incident_unless_it_is_hi
 
 
 @pytest.mark.parametrize("is_earlier", [False, True])
-def test_too_many_parallel_copies_stop_only_a_new_instance(is_earlier):
+def test_too_many_parallel_copies_stop_only_a_new_version(is_earlier):
     scenario = call_each(1000, is_earlier=is_earlier, sequential=False)
     scenario.do(scenario.engine.set_limits, {"instance_megabytes": 4})
 

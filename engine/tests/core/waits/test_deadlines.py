@@ -12,7 +12,7 @@ from flowplane_engine.core.records.events import LoansSettled
 from flowplane_engine.core.tables.instances import Job
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import key_at
-from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, limit, model, race
+from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, handler, limit, model, race
 from tests.languages.bpmn import build as b
 from tests.seeds import seeds
 
@@ -694,3 +694,36 @@ def test_a_held_timer_that_is_paused_keeps_no_expired_messages():
 
     assert not cluster.leaders[AWAY].state.holds
     assert len(cluster.leaders[HOME].state.messages) == 0
+
+
+_REST = b.catch("rest", b.timer("PT1S"))
+_LATE_WORK = b.parallel("fork"), _REST, b.service_task("work")
+_KILL = ["fork", b.catch("limit", DEADLINE), b.end("all-late", b.terminate())]
+_TWO_JOBS = _REST, b.parallel("fork"), b.service_task("work"), ["fork", b.service_task("more")]
+
+
+def limit_all(*steps):
+    return limit(b.subprocess("all", b.start("s"), *steps))
+
+
+@pytest.mark.parametrize(
+    ("steps", "seconds"),
+    [
+        pytest.param(limit_all(*_LATE_WORK), 20, id="a scope"),
+        pytest.param(limit_all(*_TWO_JOBS), 20, id="two jobs"),
+        pytest.param((*_LATE_WORK, _KILL), 20, id="a termination"),
+        pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("after", b.timer("PT30S"))]), 20, id="a later timer"),
+        pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("b", B)]), 0, id="a missing message"),
+    ],
+)
+def test_a_job_behind_a_late_timer_gets_what_was_left_of_a_deadline(steps, seconds):
+    cluster, _ = begin(model(b.catch("pause", DEADLINE), *steps, handler(A, interrupting=False)))
+    cluster.now += 90_000
+    recovered_at = cluster.now
+
+    cluster.run()
+    while "all-late" not in cluster.path:
+        cluster.run(1)
+
+    assert cluster.now - recovered_at == 1000 * seconds
+    assert "after" not in cluster.path

@@ -107,7 +107,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.ResourceDeleted: _plan_resource_deletion,
     e.ControlsChanged: lambda state, _: (_restore_controls, state.controls),
     e.ClusterVariablesSet: lambda state, _: plan_attribute(state, "cluster_variables"),
-    e.FormatRaised: lambda state, _: plan_copies(state, "format", "last_key_before_format_7"),
+    e.FormatRaised: lambda state, _: plan_attribute(state, "format"),
     e.FreezeChanged: lambda state, _: plan_attribute(state, "freeze"),
     e.KeyHomesChanged: _plan_homes,
     e.StartKeysExpired: _plan_key_expiry,
