@@ -188,6 +188,12 @@ class ViewEngine:
         waits = self.request("GET", f"/view/v1/instances/{instance_key}/waits").json()["items"]
         return {"wait_key": next(it["key"] for it in waits if it["kind"] == kind)}
 
+    def add_change(self):
+        """Deploy two versions, and return the second one's id in the change log."""
+        self.deploy("changed")
+        self.deploy("changed")
+        return self.request("GET", "/view/v1/changes?limit=1").json()["items"][0]["id"]
+
     def add_draft(self) -> dict[str, str]:
         """Store a draft, and return its id as routes name it."""
         draft_id = secrets.token_hex(8)

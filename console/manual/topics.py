@@ -21,6 +21,7 @@ TOPICS = {
     "docs/build/flow-control.md": ("view_job_limit",),
     "docs/build/cluster-variables.md": ("view_cluster_variables", "view_cluster_variable"),
     "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
+    "docs/run/change-log.md": ("view_changes", "view_change"),
     "docs/integrate/connectors.md": ("view_connector",),
     "docs/integrate/events.md": ("view_received_events",),
     "docs/integrate/exports.md": ("view_export",),

@@ -84,6 +84,7 @@ _MODELS = (
     ),
     NavPage("Drafts", "view_drafts", _READ, also=("view_draft", "view_editor"), keywords="editor modeler modeller"),
     NavPage("Cluster variables", "view_cluster_variables", Permission.VARIABLES_READ, also=("view_cluster_variable",)),
+    NavPage("Change log", "view_changes", _READ, also=("view_change",), keywords="changes undo revert rollback"),
 )
 _INSTANCES = (
     NavPage(

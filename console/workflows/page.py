@@ -25,6 +25,7 @@ from provisioning.domain.releases import Feature, is_at_least, supports
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import Restarting, ViewTokens
 from provisioning.workflows.contract import ROUTES
+from provisioning.workflows.earlier_releases import can_use
 from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -65,10 +66,8 @@ class ViewPage:
         return is_supported and Permission.WORKFLOWS_WRITE in self.actor.permissions
 
     def can_use(self, feature: Feature) -> bool:
-        """Return whether every node has a feature. During an upgrade, some may still run the previous release."""
-        rollout = self.cluster.situation.rollout
-        previous = rollout.previous_release if rollout and not rollout.is_committed else ""
-        return all(supports(it, feature) for it in (self.cluster.situation.release, previous) if it)
+        """Return whether every node has a feature."""
+        return can_use(self.cluster, feature)
 
     def query(self, *path: object, **parameters: Any) -> Json:
         """Return the view's answer. Empty parameters are left out."""
@@ -118,6 +117,7 @@ class ViewPage:
             and is_at_least(self.cluster.situation.release, ROUTES["get_decision_result"].since),
             "has_erasures": supports(self.cluster.situation.release, Feature.ERASURES),
             "has_performance": self.can_use(Feature.PERFORMANCE),
+            "has_change_log": self.can_use(Feature.CHANGE_LOG),
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",

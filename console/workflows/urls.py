@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import controls, counts, erasures, load, model_forms, overview, summaries, uploads
+from console.workflows import change_log, controls, counts, erasures, load, model_forms, overview, summaries, uploads
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, sources
 from console.workflows.manual_actions import publishing, sample_shop, starts, timer_releases, waiting_steps
@@ -84,6 +84,10 @@ urlpatterns = [
     path(f"{_VIEW}/cluster-variables", cluster_variables.show_all, name="view_cluster_variables"),
     path(f"{_VIEW}/cluster-variables/edit", cluster_variables.edit, name="view_cluster_variable_edit"),
     path(f"{_VIEW}/cluster-variables/delete", cluster_variables.delete, name="view_cluster_variable_delete"),
+    path(f"{_VIEW}/changes", change_log.change_list, name="view_changes"),
+    path(f"{_VIEW}/changes/<int:key>", change_log.show_change, name="view_change"),
+    path(f"{_VIEW}/changes/<int:key>/undo", change_log.undo, name="view_change_undo"),
+    path(f"{_VIEW}/changes/<int:key>/erase", change_log.erase, name="view_change_erase"),
     path(f"{_VIEW}/load", load.show, name="view_load"),
     path(f"{_VIEW}/limits", controls.limits, name="view_limits"),
     path(f"{_VIEW}/limits/change", controls.limits_change, name="view_limits_change"),

@@ -62,6 +62,7 @@ class Feature(Enum):
     KEPT_EVALUATIONS = auto()  # an erasure by business key can leave the direct evaluations of decisions
     LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
+    CHANGE_LOG = auto()  # it logs deployments and changes of settings, and knows where files come from
     LOAD_FIGURES = auto()  # its nodes measure their load, and name their bottleneck
     RESTORE_LOSSES = auto()  # a restore counts all history and events that it could not bring back
     SEALING_KEY_FILE = auto()  # it reads new sealing keys while it runs, and reports which it needs
@@ -154,6 +155,7 @@ TABLE = (
         data_format=7,
         adds=(
             Feature.ACTIVITY,
+            Feature.CHANGE_LOG,
             Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
             Feature.TASK_QUEUES,

@@ -156,6 +156,12 @@ RULES = {
     "delete_erasure": Rule(
         "cluster.erasure_deleted", "Deleted an erasure’s report", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE
     ),
+    "erase_change_values": Rule(
+        "cluster.change_values_erased",
+        "Erased values in a cluster’s change log",
+        of_response=_count,
+        needs=Permission.CLUSTERS_DELETE,
+    ),
     "set_performance_settings": Rule(
         "cluster.performance_settings_changed", "Changed the target time or split of a process"
     ),

@@ -63,11 +63,20 @@ def change(
         policy.enforce(report_refusal(cluster))
     if operation in ("start_repair", "change_task", "complete_task", "start_instance", "deploy_models"):
         check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
+    if operation == "deploy_models":
+        for file in content["files"]:
+            check_members(cluster, "DeploymentFile", file)
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
-    if operation in ("create_export", "create_source", "store_connector_secret"):
+    if operation in (
+        "create_export",
+        "create_source",
+        "store_connector_secret",
+        "store_draft",
+        "store_cluster_variable",
+    ):
         check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
     if operation in ("assign_task", "change_tasks") and content.get("assignee") is not None:
         check_members(cluster, route.body, content)

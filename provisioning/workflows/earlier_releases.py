@@ -12,7 +12,7 @@ from typing import Any
 
 from common.errors import InvalidRequest
 from provisioning import policy
-from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.errors import NoView
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
@@ -23,6 +23,13 @@ from tenants.roles import Permission
 
 _SAMPLES = 5
 _MAX_VALUE_LENGTH = 200
+
+
+def can_use(cluster: ClusterDetail, feature: Feature) -> bool:
+    """Return whether every node has a feature. During an upgrade, some may still run the previous release."""
+    rollout = cluster.situation.rollout
+    previous = rollout.previous_release if rollout and not rollout.is_committed else ""
+    return all(supports(it, feature) for it in (cluster.situation.release, previous) if it)
 
 
 def kind_refusal(cluster: ClusterDetail, operation: str, kind: str) -> NoView | None:

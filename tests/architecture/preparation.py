@@ -66,6 +66,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         if "wait_key" in route.pattern or action == "instances":
             engine.deploy("orders")
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
+        if "/changes/" in route.pattern:
+            ids |= dict.fromkeys(("change_id", "key"), engine.add_change())
         if "draft_id" in route.pattern:
             ids |= engine.add_draft()
         if "job-limit" in route.pattern:

@@ -90,7 +90,7 @@ def fill_view(engine):
     engine.send_events("1", "shop:order.placed", "bank:order.paid")
     ids |= engine.find_wait(ids["instance_key"], "timer") | engine.add_decision() | engine.add_draft()
     ids |= engine.add_webhook() | engine.add_export() | engine.add_source() | engine.add_monitor()
-    ids |= engine.add_sender_key()
+    ids |= engine.add_sender_key() | {"change_id": engine.add_change()}
     alerts = wait_for(
         lambda: engine.request("GET", "/view/v1/alerts").json()["items"] or None, seconds=60, what="Alert"
     )

@@ -18,11 +18,14 @@ def deploy_and_delete(view, read_page, text, cluster_id):
     view.expect(400, "POST", "deployments", {"files": [file, file]})
     view.expect(409, "POST", "deployments", {"files": [file], "preview_id": text})
     preview = view.expect(200, "POST", "deployments?dry_run=true", {"files": [file]}).json()
-    view.submit("deploy", **file, preview_id=preview["preview_id"])
+    view.submit("deploy", **file, preview_id=preview["preview_id"], note=text)
     (deployed,) = view.expect(200, "POST", "deployments", {"files": [file]}).json()["items"]
     assert not deployed["is_new"]
     key = deployed["resource_key"]
     assert text in view.expect(200, "GET", f"resources/{key}").text
+    (change,) = view.expect(200, "GET", f"changes?resource_key={key}").json()["items"]
+    assert change["note"] == text
+    view.expect(200, "GET", f"changes/{change['id']}/bundle")
     assert text in read_page(f"forms/{key}")
     assert text in read_page("editor/choices")
     assert text in read_page(f"worker-code?type={text}")

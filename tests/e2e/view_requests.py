@@ -361,6 +361,21 @@ class ViewRequests:
         assert text in self._customer.page(self._address("cluster-variables"))
         assert self.submit("cluster-variables/delete?name={request_text}")
         self.expect(404, "POST", "cluster-variables/deletion", {"name": text})
+        self._use_change_log(text)
+
+    def _use_change_log(self, text):
+        deletion, _, creation = self.expect(200, "GET", "changes?kind=cluster_variable&name={request_text}").json()[
+            "items"
+        ][:3]
+        first, last = f"changes/{creation['id']}", f"changes/{deletion['id']}"
+        for path in ("changes?name={request_text}", last, f"{last}/undo", f"{last}/erase"):
+            assert text in self._customer.page(self._address(path))
+        assert text in self.expect(200, "GET", last).text
+        self.expect(409, "POST", f"{last}/undo", {"preview_id": text})
+        self.expect(200, "POST", f"{last}/undo")
+        assert self.submit(f"{first}/undo")
+        self.expect(200, "POST", f"{first}/erasure")
+        assert self.submit(f"{last}/erase")
 
     def alert(self):
         """Create a webhook at an address that the view refuses to connect to, then test, replay and remove it."""

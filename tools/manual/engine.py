@@ -38,6 +38,7 @@ _WARNINGS = {
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
     WarningCode.MISSING_VALUE: "a value that the engine does not provide there, such as a missing cluster variable",
+    WarningCode.UNDOES_LATER_WORK: "only in a preview: a file that was made without the latest version",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",
     WarningCode.NOT_EXECUTABLE: "a process that is left out",
     WarningCode.NOT_PORTABLE: "an element that [breaks a rule of Camunda 8](../build/camunda.md#more-lenient-rules)",

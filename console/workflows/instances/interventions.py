@@ -1,9 +1,9 @@
-"""Says who has done what to an instance. The cluster knows only ids, so a name goes with its account."""
+"""Says who has done what to an instance."""
 
 from __future__ import annotations
 
+from console.workflows.authors import name_actors
 from console.workflows.page import Json, ViewPage
-from tenants import selectors
 
 _SENTENCES = {
     "start": "Started",
@@ -30,14 +30,9 @@ _SENTENCES = {
 
 def add_sentences(page: ViewPage, interventions: list[Json]) -> None:
     """Give each its `sentence`."""
-    names = {page.actor.principal_id: page.actor.label, None: "a client of the cluster"}
-    if others := {it["actor_id"] for it in interventions} - names.keys():
-        names.update(selectors.actor_names(page.actor, others).items())
+    names = name_actors(page, (it["actor_id"] for it in interventions))
     for it in interventions:
-        is_client = str(it["actor_id"]).startswith("fpc_")
-        who = names.get(
-            it["actor_id"], f"{names[None]} ({it['actor_id']})" if is_client else "an unknown or former member"
-        )
+        who = names[it["actor_id"]]
         it["sentence"] = f"{_SENTENCES.get(it['kind'], 'Changed')} by {who}"
 
 

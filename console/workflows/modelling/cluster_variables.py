@@ -12,6 +12,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import status_of
+from console.workflows.authors import add_authors
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.typed_variables import refuse_ambiguous_json
 from provisioning.workflows.contract import max_length
@@ -42,6 +43,7 @@ class ClusterVariableForm(forms.Form):
 def show_all(page: ViewPage) -> HttpResponse:
     """List the cluster variables."""
     variables = page.query("cluster-variables")["items"]
+    add_authors(page, variables)
     of_tenant = {it["name"] for it in variables if it["scope"] == "tenant"}
     for variable in variables:
         variable["is_hidden"] = variable["scope"] == "global" and variable["name"] in of_tenant

@@ -20,10 +20,13 @@ from console.workflows.page import Json, ViewPage, find_item, read_key, view_pag
 from provisioning import policy, selectors
 from provisioning.domain.releases import Feature
 from provisioning.errors import OutcomeUnknown
-from provisioning.workflows.contract import ROUTES
+from provisioning.workflows.contract import ROUTES, max_length
 from provisioning.workflows.earlier_releases import report_refusal
 from provisioning.workflows.promotions import read_bundle
+from provisioning.workflows.undo import read_replaced
 from tenants.roles import Permission
+
+_ORIGIN = ("draft_id", "base_sha256", "source_cluster_id")
 
 
 @require_http_methods(["GET", "POST"])
@@ -41,7 +44,7 @@ def deploy(page: ViewPage) -> HttpResponse:
     refusal: ControlPlaneError | None = None
     try:
         if "files" in request.FILES:
-            files = links.add_files(files, _read_uploads(request, "files"))
+            files = links.add_files(files, [it | _read_edited_origin(page) for it in _read_uploads(request, "files")])
             if "with_drafts" in request.POST and page.can_use(Feature.LINKED_MODELS):
                 files, _ = links.check_with_drafts(page, files)
         elif chosen := request.POST.getlist("add_draft"):
@@ -49,6 +52,9 @@ def deploy(page: ViewPage) -> HttpResponse:
             files = links.add_drafts(page, files, [find_item(drafts, it, "draft") for it in dict.fromkeys(chosen)])
         elif request.method == "GET" and "source" in request.GET:
             options = _read_promoted(page)
+            files = options.pop("files")
+        elif request.method == "GET" and "undo" in request.GET:
+            options = read_replaced(page.actor, page.cluster, str(read_key(request.GET["undo"])))
             files = options.pop("files")
         elif files and (preview_id := request.POST.get("preview_id")):
             deployed = page.change(route.id, body={"files": files, "preview_id": preview_id, **options})
@@ -109,7 +115,17 @@ def _read_kept(request: HttpRequest) -> list[Json]:
     """Return the files of the last preview. Its script sends them as uploads, because text fields must be short."""
     pairs = zip(request.POST.getlist("name"), request.POST.getlist("content_base64"), strict=False)
     kept = [*({"name": name, "content_base64": content} for name, content in pairs), *_read_uploads(request, "kept")]
+    for file in kept:
+        file.update({name: value for name in _ORIGIN if (value := request.POST.get(f"{name}:{file['name']}"))})
     return [it for index, it in enumerate(kept) if str(index) != request.POST.get("remove")]
+
+
+def _read_edited_origin(page: ViewPage) -> Json:
+    """Return the draft and the base of a file that the editor has sent."""
+    posted = page.request.POST
+    if "with_drafts" not in posted:
+        return {}
+    return links.describe_origin(page, posted.get("draft"), posted.get("base_sha256"))
 
 
 def _read_uploads(request: HttpRequest, field: str) -> list[Json]:
@@ -120,7 +136,8 @@ def _read_options(page: ViewPage) -> Json:
     """Files are read in the dialect that they were made for. Those of another cluster keep the one they had there."""
     default = "detect" if page.can_use(Feature.LINKED_MODELS) else ""
     dialect = page.request.POST.get("dialect", default)
-    return {"dialect": dialect} if dialect else {}
+    options = {"dialect": dialect, "note": page.request.POST.get("note", "").strip()}
+    return {name: value for name, value in options.items() if value}
 
 
 def _read_promoted(page: ViewPage) -> Json:
@@ -130,7 +147,7 @@ def _read_promoted(page: ViewPage) -> Json:
     except ValueError:
         raise InvalidRequest("The URL names no cluster as its source. Check the link that led you here.") from None
     key = read_key(page.request.GET.get("resource", ""))
-    body, _ = read_bundle(page.actor, selectors.cluster(page.actor, source_id), key)
+    body, _ = read_bundle(page.actor, selectors.cluster(page.actor, source_id), key, page.cluster)
     return body
 
 
@@ -154,6 +171,11 @@ def _render_preview(
         called_drafts = links.find_called_drafts(page, preview)
     context = {
         "options": options,
+        "origins": {f"{name}:{it['name']}": it[name] for it in files for name in _ORIGIN if name in it},
+        "undoes_later_work": any(
+            it["code"] == "UNDOES_LATER_WORK" for file in shown for it in file.get("warnings", ())
+        ),
+        "max_note_length": max_length("NewDeployment", "note"),
         "called_drafts": called_drafts,
         "files": shown,
         "preview": preview,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 import secrets
 from base64 import b64decode, b64encode
@@ -16,6 +17,7 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound, StaleGeneration
 from console.csp import allow_editor_styles
+from console.workflows.authors import add_authors
 from console.workflows.modelling.links import list_choices
 from console.workflows.page import Json, ViewPage, find_item, read_key, view_page
 from provisioning.domain.releases import Feature
@@ -67,6 +69,9 @@ def _open_deployed(page: ViewPage, key: int) -> Json:
     if file_type == "bpmn" and b"BPMNShape" not in b64decode(file["content_base64"]).replace(b"\0", b""):
         diagram = page.query_part("definitions", key, "diagram") | {"process_id": file["id"]}
         draft["layout"] = render_to_string("console/workflows/editor/layout.xml", diagram)
+    if page.can_use(Feature.CHANGE_LOG):
+        draft["base_sha256"] = hashlib.sha256(b64decode(file["content_base64"])).hexdigest()
+        draft["base_version"] = file["version"]
     return draft | {"version": file["version"], "is_camunda7": file.get("is_camunda7", False)}
 
 
@@ -88,6 +93,8 @@ def draft_save(page: ViewPage, draft_id: str) -> HttpResponse:
         if file is None or len(content := file.read()) > _MAX_BYTES:
             raise InvalidRequest(f"A draft needs a file of at most {_MAX_BYTES >> 20} MB.")
         body = {it: form.get(it, "") for it in ("name", "file_type")} | {"content_base64": b64encode(content).decode()}
+        if page.can_use(Feature.CHANGE_LOG):
+            body |= {name: value for name in ("base_sha256", "base_version") if (value := form.get(name))}
         saved = page.change("store_draft", draft_id, body=body, if_match=form.get("etag") or None)
     except ControlPlaneError as error:
         return JsonResponse({"detail": error.message}, status=error.http_status)
@@ -99,6 +106,7 @@ def draft_save(page: ViewPage, draft_id: str) -> HttpResponse:
 def draft_list(page: ViewPage) -> HttpResponse:
     """List the drafts."""
     found = page.query("drafts")
+    add_authors(page, [it for it in found["items"] if it.get("changed_by")])
     return page.render_list("editor/drafts", {"found": found}, found)
 
 

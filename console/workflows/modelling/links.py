@@ -69,23 +69,40 @@ def add_drafts(page: ViewPage, files: list[Json], drafts: list[Json]) -> list[Js
     """Return a deployment's files with those of some drafts. Raises `InvalidRequest`."""
     for draft in drafts:
         content = page.query("drafts", draft["id"])["content_base64"]
-        files = add_files(files, [{"name": draft["file_name"], "content_base64": content}])
+        origin = describe_origin(page, draft["id"], draft.get("base_sha256"))
+        files = add_files(files, [{"name": draft["file_name"], "content_base64": content, **origin}])
     return files
+
+
+def describe_origin(page: ViewPage, draft_id: str | None, base_sha256: str | None) -> Json:
+    """Return the members of a file by which a preview finds later work."""
+    origin = {"draft_id": draft_id, "base_sha256": base_sha256} if page.can_use(Feature.CHANGE_LOG) else {}
+    return {name: value for name, value in origin.items() if value}
 
 
 def find_called_drafts(page: ViewPage, preview: Json) -> list[Json]:
     """Return the newest draft of each model that a preview calls but lacks, unless it is deployed as it is."""
-    calls = {(it["kind"], it["id"]): it["deployed_sha256"] for it in preview.get("calls", ())}
+    calls = {(it["kind"], it["id"]): it for it in preview.get("calls", ())}
     if not calls:
         return []
     included = {it["name"] for it in preview["files"]}
     found = []
     for draft in list_drafts(page):
         models = {(it["kind"], it["id"]) for it in draft.get("models", ())}
-        digests = [calls.pop(it) for it in models & calls.keys()]
+        called = [calls.pop(it) for it in models & calls.keys()]
+        digests = [it["deployed_sha256"] for it in called]
         if draft["file_name"] not in included and any(it != draft["sha256"] for it in digests):
-            found.append(draft | {"is_missing": None in digests})
+            found.append(
+                draft | {"is_missing": None in digests, "is_outdated": any(_is_outdated(draft, it) for it in called)}
+            )
     return found
+
+
+def _is_outdated(draft: Json, called: Json) -> bool:
+    """An engine before 1.9.0 knows no bases."""
+    if "base_sha256" not in draft or called.get("deployed_draft_id") == draft["id"]:
+        return False
+    return called["deployed_sha256"] not in (None, draft["base_sha256"], draft["sha256"])
 
 
 def check_with_drafts(page: ViewPage, files: list[Json]) -> tuple[list[Json], Json]:

@@ -16,8 +16,10 @@ from django.utils.http import content_disposition_header
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, NotFound
-from console.workflows.page import ViewPage, view_page
+from console.workflows.change_log import add_words
+from console.workflows.page import Json, ViewPage, view_page
 from provisioning import selectors
+from provisioning.domain.releases import Feature
 from tenants.roles import Permission
 
 _SUFFIXES = {"process": ".bpmn", "dmn": ".dmn", "form": ".form"}
@@ -30,7 +32,18 @@ def deployment_list(page: ViewPage) -> HttpResponse:
     """List all deployed versions, the newest first."""
     wanted = {it: page.request.GET.get(it, "") for it in ("kind", "id", "name")}
     found = page.query_part("resources", **wanted, cursor=page.request.GET.get("cursor"))
-    return page.render_list("models/deployments", {"wanted": wanted, "found": found}, found)
+    versions = found["items"] if page.shown_list else _add_deployments(page, found["items"])
+    return page.render_list("models/deployments", {"wanted": wanted, "found": found | {"items": versions}}, found)
+
+
+def _add_deployments(page: ViewPage, versions: list[Json]) -> list[Json]:
+    """Return the versions, each with its entry of the change log, if that has one."""
+    if not versions or not page.can_use(Feature.CHANGE_LOG):
+        return versions
+    changes = page.query_part("changes", resource_key=[it["resource_key"] for it in versions])["items"]
+    add_words(page, changes)
+    by_key = {version["resource_key"]: change for change in changes for version in change["versions"]}
+    return [it | {"change": by_key.get(it["resource_key"])} for it in versions]
 
 
 @require_GET

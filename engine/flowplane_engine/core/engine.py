@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.core.commands import attachments, start_keys, task_work
 from flowplane_engine.core.commands.added_partitions import add_partition, adopt_partition
+from flowplane_engine.core.commands.change_log import erase_changes, log_deletion, log_deployment, logging_changes
 from flowplane_engine.core.commands.cluster_variables import adopt_variables, change_variable
 from flowplane_engine.core.commands.controls import adopt_controls, change_controls, purge_log
 from flowplane_engine.core.commands.deletions import adopt_deletion, delete_resource
@@ -53,6 +54,7 @@ from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.migration.migrator import Migrator
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.causes import FROM_CLIENT
+from flowplane_engine.core.records.changes import Author, ChangeKind
 from flowplane_engine.core.records.events import (
     ClockSetBack,
     FreezeChanged,
@@ -417,9 +419,12 @@ class Engine:
         checked: CheckedFiles | None = None,
         preview_id: str = "",
         choice: DialectChoice = DialectChoice.IF_REFUSED,
+        *,
+        author: Author | None = None,
     ) -> list[Deployed]:
         """Deploy files atomically. What has not changed keeps its version."""
         deployed = self._deployments.deploy(resources, max_format, checked or {}, preview_id, choice)
+        log_deployment(self._tokens, author, deployed)
         self._catcher.turns.raise_format()
         self._execution.run()
         return deployed
@@ -432,33 +437,53 @@ class Engine:
         """Refuse a file that no deployment would accept."""
         self._deployments.check_file(name, models)
 
-    def delete_resource(self, key: int, max_format: int = LATEST_FORMAT) -> None:
+    def delete_resource(self, key: int, max_format: int = LATEST_FORMAT, *, author: Author | None = None) -> None:
         """Delete a version of a process, a DMN file or a form."""
         delete_resource(self._tokens, self._catcher, key, max_format)
+        log_deletion(self._tokens, author, key)
         self._execution.run()
 
-    def pause_process(self, process_id: str, max_format: int = LATEST_FORMAT, *, is_paused: bool = True) -> None:
+    def pause_process(
+        self, process_id: str, max_format: int = LATEST_FORMAT, *, is_paused: bool = True, author: Author | None = None
+    ) -> None:
         """Hold the jobs, timers and postponed steps of a process in all versions, or release them."""
         self._deployments.find_process(process_id, -1, 0)
         if is_paused:
             paused = self.state.paused | {process_id}
         else:
             paused = self.state.paused - {process_id}
-        change_controls(self._tokens, replace(self.state.controls, paused=tuple(sorted(paused))), max_format)
+        with logging_changes(self._tokens, author, ChangeKind.PROCESS_PAUSE):
+            change_controls(self._tokens, replace(self.state.controls, paused=tuple(sorted(paused))), max_format)
 
-    def set_limits(self, limits: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
+    def set_limits(
+        self, limits: Mapping[str, int], max_format: int = LATEST_FORMAT, *, author: Author | None = None
+    ) -> None:
         """Change some of the `Limits` of `core.limits.memory_limits`. A value of 0 restores the default."""
-        change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
+        with logging_changes(self._tokens, author, ChangeKind.LIMITS):
+            change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
-    def set_job_limit(self, job_type: str, limit: JobAmount, max_format: int = LATEST_FORMAT) -> None:
+    def set_job_limit(
+        self, job_type: str, limit: JobAmount, max_format: int = LATEST_FORMAT, *, author: Author | None = None
+    ) -> None:
         """Limit a job type in the whole cluster, or remove its limit with `NO_JOBS`."""
-        self._job_limits.set_limit(job_type, limit, max_format)
+        with logging_changes(self._tokens, author, ChangeKind.JOB_LIMIT):
+            self._job_limits.set_limit(job_type, limit, max_format)
 
     def change_cluster_variable(
-        self, variable: ClusterVariable, expected_version: str = "", max_format: int = LATEST_FORMAT
+        self,
+        variable: ClusterVariable,
+        expected_version: str = "",
+        max_format: int = LATEST_FORMAT,
+        *,
+        author: Author | None = None,
     ) -> ClusterVariable:
         """Set or delete a cluster variable, and return it."""
-        return change_variable(self._tokens, variable, expected_version, max_format)
+        with logging_changes(self._tokens, author, ChangeKind.CLUSTER_VARIABLE):
+            return change_variable(self._tokens, variable, expected_version, max_format)
+
+    def erase_changes(self, ids: set[int], *, with_names: bool) -> None:
+        """Erase the values of entries in the change log."""
+        erase_changes(self._tokens, ids, with_names=with_names)
 
     def change_freeze(self, freeze: Freeze, max_format: int = LATEST_FORMAT) -> None:
         """Record that the partition is frozen for a move, or no longer is. The node runs no other command between."""

@@ -19,9 +19,11 @@ from flowplane_engine.previews.schemas import KINDS, MAX_BYTES, MAX_FILES
 from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
+    from flowplane_engine.core.records.changes import Change
     from flowplane_engine.core.state.state import State
+    from flowplane_engine.languages.bpmn.graph import Process
     from flowplane_engine.previews.schemas import BundledFile
 
 _SUFFIXES: Final = {ResourceKind.PROCESS: "bpmn", ResourceKind.DMN_FILE: "dmn", ResourceKind.FORM: "form"}
@@ -74,9 +76,32 @@ def choose_dialect(files: dict[bytes, BundledFile]) -> str | None:
 
 def collect_bundle(state: State, first_key: int) -> tuple[dict[bytes, BundledFile], list[str]]:
     """Return the files by their content, and a sentence for each call that cannot be followed. Raises `Refused`."""
-    files: dict[bytes, BundledFile] = {}
     warnings = Warnings()
-    pending = deque([first_key])
+    files = _collect(state, [first_key], lambda process: find_called(state, process, warnings))
+    return files, [it.message for it in warnings.take()]
+
+
+def collect_replaced(state: State, deployment: Change) -> dict[bytes, BundledFile]:
+    """Return the files that a deployment has replaced, with those to which they were bound. Raises `Refused`."""
+
+    def find_bound(process: Process) -> Iterator[int]:
+        for target, version in process.bound.items():
+            kind, _, model_id = target.partition(":")
+            if key := state.catalogue.list_keys(ResourceKind(kind), model_id).get(version):
+                yield key
+
+    keys = [it.previous_key for it in deployment.versions if it.previous_key]
+    for key in keys:
+        if key in state.catalogue.deleted:
+            model_id, version = state.catalogue.identify(key)
+            detail = f"Version {version} of {model_id!r} was deleted with its file. Deploy your own copy of that file."
+            raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+    return _collect(state, keys, find_bound)
+
+
+def _collect(state: State, keys: list[int], follow: Callable[[Process], Iterator[int]]) -> dict[bytes, BundledFile]:
+    files: dict[bytes, BundledFile] = {}
+    pending = deque(keys)
     seen = set()
     while pending:
         key = pending.popleft()
@@ -86,7 +111,7 @@ def collect_bundle(state: State, first_key: int) -> tuple[dict[bytes, BundledFil
         name, content = read_deployed(state, key)
         kind, model_id, version = state.catalogue.deployed[key][0]
         if kind is ResourceKind.PROCESS:
-            pending += find_called(state, state.processes[key], warnings)
+            pending += follow(state.processes[key])
         if content in files:
             continue
         files[content] = {
@@ -101,7 +126,7 @@ def collect_bundle(state: State, first_key: int) -> tuple[dict[bytes, BundledFil
             raise Refused(_TOO_MUCH, HTTPStatus.CONFLICT, "INVALID_STATE")
         if kind is ResourceKind.PROCESS:
             pending += _find_siblings(state, key, content)
-    return files, [it.message for it in warnings.take()]
+    return files
 
 
 def _find_siblings(state: State, key: int, content: bytes) -> Iterator[int]:

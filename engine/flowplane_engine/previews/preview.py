@@ -15,6 +15,7 @@ from flowplane_engine.core.commands.deployments import (
 )
 from flowplane_engine.core.flow.bindings import list_called_ids, list_needs, name_tagged, name_target, warn_of_missing
 from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
+from flowplane_engine.core.records.changes import FileOrigin
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.core.tables.files import Form, read_form_tag, read_models
 from flowplane_engine.languages.bpmn import document
@@ -33,6 +34,7 @@ from flowplane_engine.languages.dmn.model import DecisionFile
 from flowplane_engine.previews.bundles import read_deployed
 from flowplane_engine.previews.changes import list_changes, show_text
 from flowplane_engine.previews.drawing import draw
+from flowplane_engine.previews.later_work import LaterWork, list_origins
 from flowplane_engine.previews.schemas import KINDS
 from flowplane_engine.protocol.migrations import MigrationPreview, begin_preview
 from flowplane_engine.protocol.refusals import Refused
@@ -120,6 +122,12 @@ class Previewer:
             self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
         self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
 
+    def warn_of_later_work(self, state: State, origins: dict[str, FileOrigin], bases: dict[str, str]) -> None:
+        """Call this before `plan`, whose warnings may use up a file's limit. The arguments are by the files' names."""
+        later_work = LaterWork(state)
+        for name, model in self._models:
+            self.warn(name, later_work.check(model, self._contents[name], origins[name], bases[name]))
+
     def choose_targets(self, versions: dict[str, int]) -> None:
         """Instead of `plan`, give the processes the versions that another node has planned for them."""
         for _, model in self._models:
@@ -169,13 +177,17 @@ class Previewer:
     def _list_calls(self, state: State) -> Iterator[CalledModel]:
         processes = (it for _, it in self._models if isinstance(it, Process))
         digests: dict[int, str] = {}
+        origins = list_origins(state)
         for kind, model_id in dict.fromkeys(called for it in processes for called in list_called_ids(it)):
             if name_target(kind, model_id) in self._tags:
                 continue
             key = state.catalogue.find_latest(kind, model_id)
             if key and key not in digests:
                 digests[key] = hashlib.sha256(read_deployed(state, key)[1]).hexdigest()
-            yield {"kind": kind.value, "id": model_id, "deployed_sha256": digests.get(key)}
+            called: CalledModel = {"kind": kind.value, "id": model_id, "deployed_sha256": digests.get(key)}
+            if key in origins and origins[key].draft_id:
+                called["deployed_draft_id"] = origins[key].draft_id
+            yield called
 
     def warn(self, name: str, warnings: Iterable[ModelWarning]) -> None:
         """Add warnings to a file."""

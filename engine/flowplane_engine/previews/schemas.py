@@ -15,6 +15,12 @@ MAX_FILES: Final = 100
 KINDS: Final = {ResourceKind.PROCESS: "process", ResourceKind.DMN_FILE: "dmn", ResourceKind.FORM: "form"}
 _CalledKind: TypeAlias = Annotated[str, about("`process`, `decision` or `form`.")]
 _Kind: TypeAlias = Annotated[str, about("`process`, `dmn` or `form`.")]
+_OriginId: TypeAlias = Annotated[str, msgspec.Meta(pattern="^[a-z0-9_-]{0,64}$")]
+BaseDigest: TypeAlias = Annotated[
+    str,
+    msgspec.Meta(pattern="^([0-9a-f]{64})?$"),
+    about("Of the deployed file from which this one was made. A dry run warns of later versions.", since="1.9.0"),
+]
 
 
 class DeploymentFile(Input, kw_only=True):
@@ -22,6 +28,9 @@ class DeploymentFile(Input, kw_only=True):
 
     name: Annotated[str, msgspec.Meta(min_length=1, max_length=255), about("A form's ends in `.form`.")]
     content_base64: Annotated[str, about("The file's bytes, which are stored unchanged.", blank=True)]
+    base_sha256: BaseDigest = ""
+    draft_id: Annotated[_OriginId, about("The draft that the file comes from.", since="1.9.0")] = ""
+    source_cluster_id: Annotated[_OriginId, about("The cluster that the file comes from.", since="1.9.0")] = ""
 
 
 class NewDeployment(Input, kw_only=True):
@@ -54,6 +63,7 @@ class NewDeployment(Input, kw_only=True):
             since="1.8.0",
         ),
     ] = False
+    note: Annotated[str, msgspec.Meta(max_length=500), about("For the change log.", since="1.9.0", blank=True)] = ""
     dry_run: Annotated[bool, about("Only show what would change.", in_query=True)] = False
 
 
@@ -122,6 +132,7 @@ class CalledModel(TypedDict):
     kind: _CalledKind
     id: str
     deployed_sha256: Annotated[str | None, about("Of its latest version's file. Null if it is not deployed.")]
+    deployed_draft_id: NotRequired[Annotated[str, about("If its latest version was deployed from a draft.")]]
 
 
 class DeletedResource(TypedDict):

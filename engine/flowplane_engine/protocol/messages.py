@@ -198,6 +198,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         common_format: the highest data format that all running nodes read.
         at_limit: the job types whose limits are used up.
         defects: by partition.
+        has_changes: this cell's partitions have entries of the change log.
         cluster_variables: None if the view has them already.
         earlier_visits: the workers from the time before the view's start.
     """
@@ -231,6 +232,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     cluster_variables: list[ClusterVariable] | None = None
     cells: CellMap = CellMap()
     earlier_visits: list[Visit] = []
+    has_changes: bool = False
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -367,6 +369,7 @@ class Command(msgspec.Struct, tag="Command"):
     body: bytes
     content_type: str = ""
     idempotency_key: str = ""
+    author_id: str = ""
 
 
 class AskCell(msgspec.Struct, tag="AskCell"):

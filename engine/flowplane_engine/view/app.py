@@ -14,6 +14,7 @@ from flowplane_engine.view.actions.repairs.handover import Handover
 from flowplane_engine.view.actions.repairs.previews import Previews
 from flowplane_engine.view.actions.repairs.runner import RepairRunner
 from flowplane_engine.view.alerts.alerts import Alerts
+from flowplane_engine.view.change_log.log import ChangeLog
 from flowplane_engine.view.connectors.catalogue import ConnectorCatalogue
 from flowplane_engine.view.connectors.maskings import Maskings
 from flowplane_engine.view.connectors.runtime import HttpConnectors
@@ -90,6 +91,8 @@ class View:
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
         self.follower = Follower(database, progress, was_damaged=was_set_aside(Path(settings.data, FOLDER)))
+        self.change_log = ChangeLog(database, self.follower)
+        store.watch = self.change_log.recording
         self.cells = CellViews(lambda: self.follower.progress.cells, send_to_cell)
         self.events = EventStore(self.follower, settings)
         self.scans = Scans(database, self.events.list_databases, (add_error_functions, add_wait_functions))

@@ -21,6 +21,7 @@ from flowplane_engine.protocol.earlier_releases import read_method
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, MAX_READ_SECONDS, Response
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Request
 from flowplane_engine.protocol.routes.declaration import Route
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.spreading import find_only_cell
@@ -36,6 +37,7 @@ from flowplane_engine.view.queries.listing import ListedPage
 from flowplane_engine.view.queries.request import FeatureRequest, not_found
 from flowplane_engine.view.queries.scans import limiting_time
 from flowplane_engine.view.routes import REST_ROUTES, VIEW_TABLE
+from flowplane_engine.view.settings.authors import changing_for
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Generator
@@ -60,7 +62,8 @@ def respond(view: View, call: ClientRequest) -> Response:
         request = _read_request(view, call, name, checks_etag=route.checks_etag)
         if route.prepare:
             list(route.prepare(request))
-        return _describe_result(view, call, _begin(route, request))
+        with changing_for(_find_changing(call)):
+            return _describe_result(view, call, _begin(route, request))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
@@ -88,7 +91,8 @@ async def respond_later(view: View, call: ClientRequest) -> Response:
         if _needs_all_cells(view, call):
             return await _respond_for_all_cells(view, call)
         await view.handover.fetch_shares_for(call)
-        return _describe_result(view, call, await _run(view, call))
+        with changing_for(_find_changing(call)):
+            return _describe_result(view, call, await _run(view, call))
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
@@ -99,6 +103,13 @@ def sends_commands(call: ClientRequest) -> bool:
         return inspect.iscoroutinefunction(_find_route(call)[0].handler)
     except Refused:
         return False
+
+
+def _find_changing(call: ClientRequest) -> Request | None:
+    """Only routes below /view/v1 change the view's settings. Those between cells just copy them."""
+    if call.method == "GET" or call.rest_route:
+        return None
+    return Request("", {}, call.body, call.scopes)
 
 
 def _needs_all_cells(view: View, call: ClientRequest) -> bool:

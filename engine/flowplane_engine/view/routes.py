@@ -16,6 +16,7 @@ from flowplane_engine.view.actions.manual.sample import routes as sample
 from flowplane_engine.view.actions.repairs import batches, dry_runs, selection
 from flowplane_engine.view.actions.repairs import routes as repairs
 from flowplane_engine.view.alerts import routes as alerts
+from flowplane_engine.view.change_log import routes as change_log
 from flowplane_engine.view.connectors import routes as connectors
 from flowplane_engine.view.drafts import routes as drafts
 from flowplane_engine.view.events import routes as events
@@ -113,6 +114,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     sources.route,
     sender_keys.route,
     drafts.route,
+    change_log.route,
     connectors.route,
     erasure.route,
     erasure.rest_route,

@@ -47,6 +47,7 @@ REPLICATED_TABLES: Final = (
     Table("deliveries", 32),
     Table("alerts", 32, watched="closed_at", from_replica="build = 0", from_backup="build = 0"),
     Table("interventions", 250),
+    Table("setting_changes", 50, is_copied=True),
     Table("maskings", 100),
     Table("first_attempts", 100),
     Table("task_counters", 4),

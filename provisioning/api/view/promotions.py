@@ -31,6 +31,12 @@ class NewPromotion(StrictSerializer):
         default="",
         help_text="From a dry run. Returns 409 if the files, or their latest versions in the target, have changed.",
     )
+    note = serializers.CharField(
+        max_length=max_length("NewDeployment", "note"),
+        default="",
+        allow_blank=True,
+        help_text="For the target's change log.",
+    )
 
 
 class Promotion(serializers.Serializer[Any]):
@@ -60,5 +66,7 @@ class PromotionView(LiveView):
         body = read_body(NewPromotion, request)
         target = selectors.cluster(self.actor, body["target_cluster_id"])
         dry_run = bool(self.query.get("dry_run"))
-        result = promote(self.actor, source, resource_key, target, preview_id=body["preview_id"], dry_run=dry_run)
+        result = promote(
+            self.actor, source, resource_key, target, preview_id=body["preview_id"], dry_run=dry_run, note=body["note"]
+        )
         return Response(result)

@@ -10,10 +10,12 @@ from provisioning.api.view.metrics import MetricsView
 from provisioning.api.view.promotions import PromotionView
 from provisioning.api.view.proxy import make_proxy
 from provisioning.api.view.task_members import TaskColleaguesView, TaskMailsView
+from provisioning.api.view.undo import UndoView
 from provisioning.workflows.contract import ROUTES
 
 urlpatterns = [
     path("alert-mails", AlertMailsView.as_view()),
+    path("changes/<str:change_id>/undo", UndoView.as_view()),
     path("download", WorkflowDownloadView.as_view()),
     path("instances.csv", InstanceDownloadView.as_view()),
     path("processes/<str:process_id>/performance.csv", PerformanceDownloadView.as_view()),

@@ -92,6 +92,37 @@ def test_the_draft_of_a_deployed_model_is_offered_only_if_it_differs(api, browse
     assert session.post(f"{view}/deploy", kept | {"add_draft": "gone"}).status_code == 404
 
 
+def test_a_draft_warns_of_versions_that_have_not_come_from_it(api, browser, bob, view):
+    session = browser(bob)
+    key = deploy(api(bob), view, leaf("pricing"))
+    opened = session.get(f"{view}/editor", {"resource": key}).context["draft"]
+    fields = {it: opened[it] for it in ("name", "file_type", "base_sha256", "base_version")}
+
+    def save_and_preview(revision):
+        file = SimpleUploadedFile("draft", leaf("pricing", revision).encode())
+        fields.update(session.post(f"{view}/drafts/pricing/save", fields | {"file": file}).json())
+        return session.post(f"{view}/deploy", {"add_draft": "pricing"}).context
+
+    def is_offered_as_outdated():
+        return "is not based on the deployed" in upload(session, f"{view}/deploy", _CALLER.format("a", "pricing")).text
+
+    shown = save_and_preview(2)
+    assert not shown["undoes_later_work"]
+    kept = {it: shown["files"][0][it] for it in ("name", "content_base64")} | shown["origins"]
+    session.post(f"{view}/deploy", kept | {"preview_id": shown["preview"]["preview_id"]})
+    assert not save_and_preview(3)["undoes_later_work"]
+    assert not is_offered_as_outdated()
+
+    deploy(api(bob), view, leaf("pricing", "fix"))
+
+    (warning,) = save_and_preview(4)["files"][0]["warnings"]
+    assert "based on version 2 of 'pricing'. Deploying it undoes the later work of version 3" in warning["message"]
+    assert is_offered_as_outdated()
+    listed = session.get(f"{view}/drafts").text
+    assert f"by {bob.user.email}" in listed
+    assert "Begun from version 1" in listed
+
+
 def test_a_version_reaches_another_cluster_with_what_it_calls(api, browser, bob, view, target, tmp_path):
     client = api(bob)
     key = deploy(client, view, _CALLER.format("sale", "delivery"), leaf("delivery"), leaf("unrelated"))
@@ -110,9 +141,24 @@ def test_a_version_reaches_another_cluster_with_what_it_calls(api, browser, bob,
         deploy(client, view, leaf("delivery"))
         assert client.post(address, body, format="json").json()["omissions"] == []
         assert {it["id"] for it in client.get(listed).json()["items"]} == {"sale", "delivery"}
+        check_that_a_fix_in_the_target_is_defended(client, browser(bob), view, address, target)
     set_role("flowplane_system")
-    event = AuditEvent.objects.get(action="cluster.models_deployed", target_id=target.pk)
-    assert list(event.changes) == ["count"]
+    events = AuditEvent.objects.filter(action="cluster.models_deployed", target_id=target.pk)
+    assert [list(it.changes) for it in events] == [["count"], ["count"]]
+
+
+def check_that_a_fix_in_the_target_is_defended(client, session, view, address, target):
+    def list_warnings():
+        preview = client.post(f"{address}?dry_run=true", {"target_cluster_id": target.pk}, format="json").json()
+        return [it["message"] for file in preview["preview"]["files"] for it in file["warnings"]]
+
+    live = f"/clusters/{target.pk}/view"
+    assert ", from orders" in session.get(f"{live}/deployments").text
+    deploy(client, view, leaf("delivery", 3))
+    assert list_warnings() == []
+    deploy(client, live, leaf("delivery", "fix"))
+    (warning,) = list_warnings()
+    assert "undoes the later work of version 2" in warning
 
 
 def test_a_member_needs_access_to_both_clusters(api, browser, alice, orders, view, target):

@@ -35,6 +35,7 @@
     const body = new FormData();
     const fields = { csrfmiddlewaretoken: readToken(), name: nameOf(), file_type: draft.file_type, etag: draft.etag ?? "" };
     for (const [name, value] of Object.entries(fields)) body.set(name, value);
+    for (const name of ["base_sha256", "base_version"]) body.set(name, draft[name] ?? "");
     body.set("file", file, "draft");
     const options = { redirect: "manual", keepalive: file.size < MAX_KEEPALIVE_BYTES, signal: AbortSignal.timeout(TIMEOUT_MS) };
     return fetch(`${form.dataset.drafts}/${(draft.id ??= makeId())}/save`, { method: "POST", body, ...options });

@@ -15,6 +15,7 @@ from typing import TypeAlias
 
 from flowplane_engine.core.records.attachment_events import *  # noqa: F403
 from flowplane_engine.core.records.causes import MessageReceipt, ThrownError
+from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.decision_records import EvaluationRecord
 from flowplane_engine.core.records.event_base import Event as Event
 from flowplane_engine.core.records.listening import Listening
@@ -354,11 +355,13 @@ class SignalBroadcast(Event, tag=28):
     """A client has sent a signal, and got this key for it. Or else the key is that of a decision's `evaluation`.
 
     Earlier releases only take the key from this event, whereas a tag of its own would keep them from reading the log.
+    So it also carries a `change` for the change log, and then repeats the last key.
     """
 
     key: int
     name: str
     evaluation: EvaluationRecord | None = None
+    change: Change | None = None
 
 
 class ClockSetBack(Event, tag=29):

@@ -75,6 +75,7 @@ def list_memory(state: State) -> rows.Tables:
         loans=state.loans,
         shared_topics=sorted(state.shared_topics),
         deferred_requests=state.deferred_requests,
+        changes=state.changes,
     )
 
 
@@ -117,6 +118,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.freeze = tables.freeze
     state.cluster_variables = ClusterVariables(tables.cluster_variables)
     state.restore_shares(tables.job_shares)
+    state.changes = tables.changes
     state.holds = tables.holds
     state.kept_signals = tables.kept_signals
     state.loans = tables.loans

@@ -22,6 +22,7 @@ from flowplane_engine.core.partitioning import (
     partition_of_message,
 )
 from flowplane_engine.core.records import events as e
+from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.core.records.requests import (
     NO_JOBS,
@@ -37,6 +38,7 @@ from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FOR
 from flowplane_engine.core.state.order_appliers import OrderAppliers, shift_order
 from flowplane_engine.core.state.start_key_table import StartKeyTable
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
+from flowplane_engine.core.tables.change_log import add_change
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.core.tables.holds import Hold, KeptSignals, Suspension
 from flowplane_engine.core.tables.instances import (
@@ -104,6 +106,8 @@ class State:
         self.last_rank = 0
         self.ready_jobs: dict[str, JobQueue] = {}
         self.cluster_variables = ClusterVariables()
+        # Only the first partition has a change log. Each entry makes a new list.
+        self.changes: list[Change] = []
         self.job_shares = JobShares()
         # For each job type with a limit: the keys of the activated jobs in memory.
         self.limited_jobs: dict[str, set[int]] = {}
@@ -728,6 +732,8 @@ class State:
 
     def _broadcast_signal(self, event: e.SignalBroadcast) -> None:
         self.last_key = event.key
+        if event.change is not None:
+            self.changes = add_change(self.changes, event.change)
 
     def _raise_incident(self, event: e.IncidentRaised) -> None:
         owner = self.instances[event.owner_key]

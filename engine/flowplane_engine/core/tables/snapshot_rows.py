@@ -15,6 +15,7 @@ import msgspec
 from msgspec.structs import astuple
 
 from flowplane_engine.core.records.attachment_rows import Attachment, AttachmentPiece
+from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.events import (
     BacklogPostponed,
     IncidentReason,
@@ -238,6 +239,7 @@ class Tables(_Row):
     loans: dict[int, Loans] = {}
     shared_topics: list[int] = []
     deferred_requests: list[RequestDeferred] = []
+    changes: list[Change] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -31,8 +31,9 @@ class WarningCode(StrEnum):
     NOT_EXECUTABLE = "NOT_EXECUTABLE"
     INVALID_FORM = "INVALID_FORM"
     MISSING_MODEL = "MISSING_MODEL"
-    # Only previews have this one.
+    # Only previews have these two.
     MOVED_DECISION = "MOVED_DECISION"
+    UNDOES_LATER_WORK = "UNDOES_LATER_WORK"
     MORE_WARNINGS = "MORE_WARNINGS"
 
 

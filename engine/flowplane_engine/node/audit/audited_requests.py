@@ -25,7 +25,7 @@ class AuditedRoutes:
     """Reads a path as its dialect does, so that no spelling of it reaches a handler without being journaled."""
 
     def __init__(self, routes: Iterable[Declaration]) -> None:
-        audited = [route for route in routes if route.audit_name]
+        audited = [route for route in routes if route.audit_name or route.needs_author]
         dialects = {route.dialect for route in audited}
         self._tables = [RouteTable(dialect, audited) for dialect in dialects]
         # Each spelling of a path contains its first segment, so most requests need no lookup.
@@ -35,7 +35,7 @@ class AuditedRoutes:
         }
 
     def find(self, method: str, target: str) -> Declaration | None:
-        """Return a request's route, if that is audited."""
+        """Return a request's route, if that is audited or needs its author."""
         # The view reads the method in this way, even if it was the client that added a suffix.
         method = read_method(method)
         if method not in self._first_segments or not self._first_segments[method].search(target):

@@ -23,6 +23,7 @@ from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, path_of
 from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.server import Method
 from flowplane_engine.node.server.http import FileResponder, describe_refusal
+from flowplane_engine.node.server.trace_context import AUTHOR_ID
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Request, Scope
 from flowplane_engine.protocol.routes.declaration import Declaration
@@ -97,13 +98,11 @@ class ChangeJournal:
             if route is None:
                 return responder
             caller = Request("", {}, b"", check_access(head, read_scopes))
-            if not (client_id := _find_client(caller)):
-                return responder
             # Below /view/v1, a route's scopes are checked later, and include one of these two.
             # A client without them must not fill the journal while no view answers.
-            if route.dialect is Dialect.VIEW and not caller.may(Scope.ERASE):
+            if _find_client(caller) and route.dialect is Dialect.VIEW and not caller.may(Scope.ERASE):
                 caller.require(Scope.WRITE)
-            respond = partial(self._respond, responder, client_id, route, head.target.partition("?")[0])
+            respond = partial(self._respond, responder, caller, route, head.target.partition("?")[0])
             if isinstance(responder, FileResponder):
                 return replace(responder, respond=respond)
             return respond
@@ -113,12 +112,21 @@ class ChangeJournal:
     def watch_calls(
         self, methods: dict[str, Method], read_scopes: Callable[[str], frozenset[str]]
     ) -> dict[str, Method]:
-        """Return gRPC methods that journal the deletion of a model."""
+        """Return gRPC methods that journal the deletion of a model, and that name the authors of changes."""
         path = path_of(GATEWAY_SERVICE.methods_by_name["DeleteResource"])
         handler: Callable[[Any], Any] = methods[path].handler
 
+        def identify(header: str) -> Request:
+            caller = Request("", {}, b"", read_scopes(header))
+            AUTHOR_ID.set(caller.actor_id or "")
+            return caller
+
+        async def deploy(handle: Callable[[Any], Any], header: str, request: Any) -> Any:
+            identify(header)
+            return await handle(request)
+
         async def delete(header: str, request: Any) -> Any:
-            if not (client_id := _find_client(Request("", {}, b"", read_scopes(header)))):
+            if not (client_id := _find_client(identify(header))):
                 return await handler(request)
             async with self._noting(client_id, "delete_resource") as entry:
                 try:
@@ -129,7 +137,11 @@ class ChangeJournal:
                 entry.is_confirmed = True
                 return response
 
-        return {**methods, path: replace(methods[path], handle_with_header=delete)}
+        watched = {**methods, path: replace(methods[path], handle_with_header=delete)}
+        for name in ("DeployResource", "DeployProcess"):
+            path = path_of(GATEWAY_SERVICE.methods_by_name[name])
+            watched[path] = replace(methods[path], handle_with_header=partial(deploy, methods[path].handler))
+        return watched
 
     def list_own(self) -> list[Entry]:
         """Return the ended changes that this node has taken."""
@@ -166,10 +178,12 @@ class ChangeJournal:
                     (self._folder / f"{entry_id}.json").unlink()
 
     async def _respond(
-        self, responder: Responder, client_id: str, route: Declaration, path: str, body: bytes
+        self, responder: Responder, caller: Request, route: Declaration, path: str, body: bytes
     ) -> HttpResponse:
+        AUTHOR_ID.set(caller.actor_id or "")
         operation = route.audit_name
-        if operation is None or is_dry_run(route, body):
+        client_id = _find_client(caller)
+        if operation is None or client_id is None or is_dry_run(route, body):
             return await responder(body)
         try:
             async with self._noting(client_id, operation) as entry:

@@ -45,7 +45,7 @@ async def _list_engines(_request: Camunda7Request) -> list[Json]:
     return [{"name": "default"}]
 
 
-@route("POST", "/deployment/create")
+@route("POST", "/deployment/create", needs_author=True)
 async def _deploy(request: Camunda7Request) -> Json:
     deployment, options = _read_deployment(request)
     deploy = with_statuses(request.cluster.handlers["DeployResource"])

@@ -7,6 +7,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.node.gateway.calls.attachments import AttachmentCalls
+from flowplane_engine.node.gateway.calls.change_log import erase_changes, list_changes
 from flowplane_engine.node.gateway.calls.controls import ControlCalls
 from flowplane_engine.node.gateway.calls.decisions import DecisionCalls
 from flowplane_engine.node.gateway.calls.definitions import DefinitionCalls
@@ -98,6 +99,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ListJobLimits": controls.list_job_limits,
         "ChangeClusterVariable": controls.change_cluster_variable,
         "ListClusterVariables": controls.list_cluster_variables,
+        "ListChanges": partial(list_changes, partition),
+        "EraseChanges": partial(erase_changes, partition),
         "SetLimits": controls.set_limits,
         "CancelInstances": controls.cancel_instances,
         "DeleteMessages": controls.delete_messages,

@@ -21,7 +21,7 @@ from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.node.partitions.defects import SETTINGS_KEY, list_deferred
 from flowplane_engine.node.server.dispatch import explain_error
-from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.node.server.trace_context import AUTHOR_ID, IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
@@ -55,6 +55,7 @@ class _ForwardedCall(msgspec.Struct, array_like=True):
     request: bytes
     traceparent: str = ""
     idempotency_key: str = ""
+    author_id: str = ""
 
 
 class _Outcome(msgspec.Struct, array_like=True):
@@ -107,7 +108,9 @@ class Leaders:
         if replica is not None and replica.partition.accepts_commands:
             return await self._run_here(partition, name, request)
         call = _encode(
-            _ForwardedCall(partition, name, request.SerializeToString(), TRACEPARENT.get(), IDEMPOTENCY_KEY.get())
+            _ForwardedCall(
+                partition, name, request.SerializeToString(), TRACEPARENT.get(), IDEMPOTENCY_KEY.get(), AUTHOR_ID.get()
+            )
         )
         seconds = _RESPONSE_SECONDS
         if name == "CreateProcessInstanceWithResult":
@@ -132,6 +135,8 @@ class Leaders:
             return _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message))
         TRACEPARENT.set(call.traceparent)
         IDEMPOTENCY_KEY.set(call.idempotency_key)
+        if call.author_id:
+            AUTHOR_ID.set(call.author_id)
         try:
             request = _TYPES[call.method][0].FromString(call.request)
             response = await self._run_here(call.partition, call.method, request)

@@ -12,7 +12,9 @@ import msgspec
 from flowplane_engine.core.commands.modification import Modification
 from flowplane_engine.core.commands.task_work import TaskWork
 from flowplane_engine.core.records.attachment_rows import Attachment
+from flowplane_engine.core.records.changes import FileOrigin
 from flowplane_engine.core.records.requests import ClusterVariable, JobAmount
+from flowplane_engine.core.tables.change_log import ChangeFilter, ChangePage
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.search import Search
@@ -55,6 +57,8 @@ class PreviewedDeployment(OwnMessage):
     files: list[tuple[str, bytes]]
     preview_id: str
     dialect: DialectChoice = DialectChoice.IF_REFUSED
+    note: str = ""
+    origins: dict[str, FileOrigin] = {}
 
 
 class DeployedVersion(msgspec.Struct):
@@ -306,9 +310,29 @@ class ClusterVariableChange(OwnMessage):
 
 
 class ClusterVariableList(OwnMessage):
-    """All cluster variables, or the one that was changed."""
+    """All cluster variables, or the one that was changed. `last_changes` has an author and a time for each subject."""
 
     variables: list[ClusterVariable]
+    last_changes: dict[str, tuple[str, int]] = {}
+
+
+class ChangeSearch(OwnMessage):
+    """Asks for entries of the change log."""
+
+    wanted: ChangeFilter
+
+
+class FoundChanges(OwnMessage):
+    """Entries of the change log."""
+
+    page: ChangePage
+
+
+class ChangeErasure(OwnMessage):
+    """The entries of the change log whose values are erased."""
+
+    ids: set[int]
+    with_names: bool
 
 
 class Removal(OwnMessage):
@@ -394,6 +418,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "ListJobLimits": (Done, JobLimitList),
     "ChangeClusterVariable": (ClusterVariableChange, ClusterVariableList),
     "ListClusterVariables": (Done, ClusterVariableList),
+    "ListChanges": (ChangeSearch, FoundChanges),
+    "EraseChanges": (ChangeErasure, Done),
     "SetLimits": (NewLimits, NewLimits),
     "CancelInstances": (Removal, Removed),
     "DeleteMessages": (Removal, Removed),

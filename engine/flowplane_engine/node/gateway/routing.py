@@ -66,6 +66,7 @@ class Router:
             "PauseProcess": lambda _: FIRST_PARTITION,
             **dict.fromkeys(("SetJobLimit", "ListJobLimits"), lambda _: FIRST_PARTITION),
             **dict.fromkeys(("ChangeClusterVariable", "ListClusterVariables"), lambda _: FIRST_PARTITION),
+            **dict.fromkeys(("ListChanges", "EraseChanges"), lambda _: FIRST_PARTITION),
             "SetLimits": lambda _: FIRST_PARTITION,
             "CreateProcessInstance": self._choose_for_start,
             "CreateProcessInstanceWithResult": self._choose_for_start,

@@ -19,6 +19,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.delete_resource,
         Engine.deliver_message,
         Engine.end_backoffs,
+        Engine.erase_changes,
         Engine.evaluate_decision,
         Engine.fail_job,
         Engine.migrate_instance,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias
 
 import msgspec
 
@@ -28,11 +28,12 @@ _READERS: Final = (Scope.READ_INSTANCES, Scope.DEPLOY)
 
 # A cluster variable changes what deployed models do, so a change needs the scope for deploying.
 route = make_router(Since("1.8.0"), scopes=(Scope.DEPLOY,), spread=Spread.OWN_CELL)
+Metadata: TypeAlias = Annotated[dict[str, str | int | float], msgspec.Meta(max_length=100)]
 
 
 class _ChangeBody(Body, kw_only=True):
     value: msgspec.Raw
-    metadata: Annotated[dict[str, str | int | float], msgspec.Meta(max_length=100)] | None = None
+    metadata: Metadata | None = None
 
 
 class _CreationBody(_ChangeBody, kw_only=True):

@@ -28,7 +28,7 @@ _NO_MODELS: Final = dict.fromkeys(
 route = make_router(FIRST_REST, spread=Spread.OWN_CELL)
 
 
-@route("POST", "/deployments", scopes=(Scope.DEPLOY,))
+@route("POST", "/deployments", scopes=(Scope.DEPLOY,), needs_author=True)
 async def _deploy(request: RestRequest) -> dict[str, Any]:
     deployment = gateway.DeployResourceRequest()
     for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND, invalid_argument):

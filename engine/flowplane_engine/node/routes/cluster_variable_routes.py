@@ -1,17 +1,21 @@
 """The routes with which Flowplane edits cluster variables. `node.rest.cluster_variables` has the official ones."""
 
-from typing import Annotated, Literal, TypedDict
+from datetime import datetime
+from typing import Annotated, Literal, NotRequired, TypedDict
 
 import msgspec
 
+from flowplane_engine.core.commands.change_log import name_variable
 from flowplane_engine.core.commands.cluster_variables import ANY_VERSION, MAX_TOTAL_BYTES, version_of
 from flowplane_engine.core.records import requests
-from flowplane_engine.node.gateway.own_protocol import ClusterVariableChange, Done
-from flowplane_engine.node.rest.cluster_variables import read_value
+from flowplane_engine.node.gateway.own_protocol import ClusterVariableChange, ClusterVariableList, Done
+from flowplane_engine.node.rest.cluster_variables import Metadata, read_value
 from flowplane_engine.node.routes.node_requests import GatewayRequest
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Process, Router, Since, Spread
 from flowplane_engine.protocol.types import Input, about
+from flowplane_engine.support.times import to_datetime
 
 route = Router[GatewayRequest](Since("1.8.0", "has no cluster variables"), process=Process.NODE, spread=Spread.OWN_CELL)
 
@@ -32,6 +36,11 @@ class ClusterVariableInput(ClusterVariableName, kw_only=True):
     """A cluster variable with its new value."""
 
     value: Annotated[str, msgspec.Meta(min_length=1, max_length=MAX_TOTAL_BYTES), about("The value as JSON text.")]
+    metadata: Annotated[
+        str,
+        msgspec.Meta(max_length=MAX_TOTAL_BYTES),
+        about("A JSON object as text. By default, the stored one stays.", since="1.9.0"),
+    ] = ""
 
 
 class ClusterVariable(TypedDict):
@@ -41,6 +50,8 @@ class ClusterVariable(TypedDict):
     scope: str
     value: Annotated[str, about("JSON text.")]
     version: str
+    changed_by: NotRequired[Annotated[str | None, about("From the change log, if that has the last change.")]]
+    changed_at: NotRequired[datetime]
 
 
 class ClusterVariables(TypedDict):
@@ -59,7 +70,7 @@ class DeletedClusterVariable(TypedDict):
 @route("GET", "cluster-variables", needs=Scope.READ_VARIABLES)
 async def list_cluster_variables(request: GatewayRequest) -> ClusterVariables:
     """List cluster variables."""
-    return {"items": list(map(_describe, (await request.handlers["ListClusterVariables"](Done())).variables))}
+    return {"items": _describe_all(await request.handlers["ListClusterVariables"](Done()))}
 
 
 @route("POST", "cluster-variables", credential_needs=Scope.WRITE_MODELS, max_body_bytes=4 * MAX_TOTAL_BYTES)
@@ -68,9 +79,11 @@ async def store_cluster_variable(request: GatewayRequest, body: ClusterVariableI
 
     Running instances also read the new value, from their next expression on.
     """
-    variable = requests.ClusterVariable(body.name, body.scope == "tenant", read_value(body.value), metadata=b"")
-    await request.handlers["ChangeClusterVariable"](ClusterVariableChange(variable, body.expected_version))
-    return _describe(variable)
+    variable = requests.ClusterVariable(
+        body.name, body.scope == "tenant", read_value(body.value), _read_metadata(body.metadata)
+    )
+    stored = await request.handlers["ChangeClusterVariable"](ClusterVariableChange(variable, body.expected_version))
+    return _describe_all(stored)[0]
 
 
 @route("POST", "cluster-variables/deletion", credential_needs=Scope.WRITE_MODELS)
@@ -83,6 +96,25 @@ async def delete_cluster_variable(request: GatewayRequest, body: ClusterVariable
     change = ClusterVariableChange(variable, body.expected_version or ANY_VERSION)
     await request.handlers["ChangeClusterVariable"](change)
     return {"name": body.name, "scope": body.scope}
+
+
+def _read_metadata(text: str) -> bytes:
+    try:
+        return msgspec.json.encode(msgspec.json.decode(text, type=Metadata)) if text else b""
+    except msgspec.MsgspecError:
+        raise Refused("The metadata must be a JSON object with at most 100 texts or numbers.") from None
+
+
+def _describe_all(found: ClusterVariableList) -> list[ClusterVariable]:
+    items = []
+    for variable in found.variables:
+        item = _describe(variable)
+        if last_change := found.last_changes.get(name_variable(variable)):
+            author, time = last_change
+            item["changed_by"] = author or None
+            item["changed_at"] = to_datetime(time)
+        items.append(item)
+    return items
 
 
 def _describe(variable: requests.ClusterVariable) -> ClusterVariable:

@@ -29,6 +29,7 @@ from flowplane_engine.node.routes.migration_checks import CHECK_TOPIC, serve_che
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.routes.other_cells import ask_cell, list_other_cells, refuse_unreached
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
+from flowplane_engine.node.server.trace_context import AUTHOR_ID
 from flowplane_engine.node.view_host.resource_use import USE_TOPIC
 from flowplane_engine.protocol.cancellations import CancellationReport
 from flowplane_engine.protocol.messages import ClientRequest, ResourceUse, Response
@@ -120,6 +121,8 @@ class ControlRoutes:
             return (await read_view_response(response)).body
         parameters = parse_qs(call.target.partition("?")[2], keep_blank_values=True)
         request = GatewayRequest(match.name, parameters, call.body, call.scopes, *self._parts)
+        # The request may have come from another cell.
+        AUTHOR_ID.set(request.actor_id or "")
         result = await match.route.run(request)
         if call.method != "GET":
             request.resources.forget()

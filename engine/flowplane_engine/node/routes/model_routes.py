@@ -7,6 +7,8 @@ from base64 import b64decode, b64encode
 from http import HTTPStatus
 from typing import Final, cast
 
+from flowplane_engine.core.records.changes import FileOrigin
+from flowplane_engine.core.tables.change_log import find_change
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
@@ -16,12 +18,25 @@ from flowplane_engine.node.routes.migration_checks import READER, check_instance
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
 from flowplane_engine.previews import schemas
-from flowplane_engine.previews.bundles import choose_dialect, collect_bundle, read_deployed, runs_as_camunda7
+from flowplane_engine.previews.bundles import (
+    choose_dialect,
+    collect_bundle,
+    collect_replaced,
+    read_deployed,
+    runs_as_camunda7,
+)
 from flowplane_engine.previews.changes import show_text
 from flowplane_engine.previews.preview import Previewer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router, Since, Spread
+from flowplane_engine.protocol.routes.declaration import (
+    FIRST_CHANGE_LOG,
+    FIRST_RESOURCES,
+    Process,
+    Router,
+    Since,
+    Spread,
+)
 
 # The settings of all connectors contain this text. In a UTF-16 file, it has zero bytes between its letters.
 _CONNECTOR: Final = b"io.camunda:"
@@ -53,7 +68,7 @@ async def deploy_models(
         raise Refused("`separately` needs a dry run. Nothing was deployed.")
     if body.problems_only:
         raise Refused("`problems_only` needs a dry run. Nothing was deployed.")
-    call = PreviewedDeployment(list(files.items()), body.preview_id, choice)
+    call = PreviewedDeployment(list(files.items()), body.preview_id, choice, body.note.strip(), _read_origins(body))
     try:
         deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
     except Refused as error:
@@ -108,6 +123,25 @@ async def get_bundle(request: GatewayRequest) -> schemas.Bundle:
     These are the versions that an instance would use now. A process with connectors also needs `workflows:write`.
     """
     files, omissions = collect_bundle((await catch_up(request.node)).engine.state, request.key)
+    return _describe_bundle(request, files, omissions)
+
+
+@route("GET", "changes/{change_id}/bundle", since=FIRST_CHANGE_LOG)
+async def get_replaced_bundle(request: GatewayRequest) -> schemas.Bundle:
+    """Read the files that a deployment has replaced.
+
+    Deploying them undoes it. A process with connectors also needs `workflows:write`.
+    """
+    state = (await catch_up(request.node)).engine.state
+    change = find_change(state.changes, request.key)
+    if change is None or not change.versions:
+        raise Refused("The change log has no such deployment.", HTTPStatus.NOT_FOUND, "NOT_FOUND")
+    return _describe_bundle(request, collect_replaced(state, change), [])
+
+
+def _describe_bundle(
+    request: GatewayRequest, files: dict[bytes, schemas.BundledFile], omissions: list[str]
+) -> schemas.Bundle:
     for content, file in files.items():
         _check_may_read(request, file["kind"], content)
     return {"files": list(files.values()), "omissions": omissions, "dialect": choose_dialect(files)}
@@ -126,6 +160,10 @@ async def delete_resource(request: GatewayRequest) -> schemas.DeletedResource:
 def _check_may_read(request: GatewayRequest, kind: str, content: bytes) -> None:
     if kind == "process" and _CONNECTOR in content.replace(b"\0", b""):
         request.require(Scope.WRITE)
+
+
+def _read_origins(body: schemas.NewDeployment) -> dict[str, FileOrigin]:
+    return {it.name: FileOrigin(it.draft_id, it.source_cluster_id) for it in body.files}
 
 
 def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
@@ -158,6 +196,9 @@ async def _preview(
     if body.separately:
         previewer.check_separately(first.engine)
         return previewer.result
+    if not body.problems_only:
+        bases = {it.name: it.base_sha256 for it in body.files}
+        previewer.warn_of_later_work(first.engine.state, _read_origins(body), bases)
     previewer.plan(first.engine, first.host.find_common_format())
     is_complete = not body.problems_only and await check_instances(node, previewer.targets, files, choice)
     for _, result in previewer.targets.values():

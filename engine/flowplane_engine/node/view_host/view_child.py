@@ -17,6 +17,7 @@ from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partitions.defects import describe_defects
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpHead, describe_refusal
+from flowplane_engine.node.server.trace_context import AUTHOR_ID
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.node.view_host.erasure_hold import ErasureHold
 from flowplane_engine.node.view_host.history_lag import HistoryLag
@@ -287,6 +288,7 @@ class ViewChild:
     async def _serve(self, content: bytes) -> bytes:
         match request := messages.read_view_request(content):
             case messages.Command():
+                AUTHOR_ID.set(request.author_id)
                 head = HttpHead(
                     request.method,
                     request.path,
@@ -336,6 +338,7 @@ class ViewChild:
         progress.common_format = node.find_common_format()
         progress.paused = states[0].controls.paused
         progress.starved = self.reached_limits.list_starved(progress.now)
+        progress.has_changes = bool(states[0].changes)
         progress.defects = describe_defects(node)
         progress.at_limit = (*self.reached_limits.list_types(progress.now), *progress.starved)
         # A node that loads its state has no variables for a moment, and the view must keep the last ones.

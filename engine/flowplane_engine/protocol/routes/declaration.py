@@ -43,6 +43,7 @@ FIRST_CELLS: Final = Since("1.8.0")
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
+FIRST_CHANGE_LOG: Final = Since("1.9.0", "keeps no change log")
 FIRST_TASKS: Final = Since("1.7.0", "has no task lists for members")
 FIRST_TASK_QUEUES: Final = Since("1.9.0", "keeps no comments or entries on tasks, and changes them only one by one")
 
@@ -99,6 +100,7 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
         proxy_needs: a further scope that only Flowplane's API and a cluster's credential need.
         is_public: a request below /v2 needs no token.
         audit_name: the operation under which the node journals a credential's request for the audit trail.
+        needs_author: the change log names the caller, although the route has no `audit_name`.
         has_dry_run: a body with `dry_run` changes nothing, so it is not journaled.
         parameters: the query parameters of a route below /v2 or /engine-rest. Others are refused.
         forwarding: for a route below /v2 that has a body and that the view serves.
@@ -119,6 +121,7 @@ class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     proxy_needs: Scope | None = None
     is_public: bool = False
     audit_name: str | None = None
+    needs_author: bool = False
     has_dry_run: bool = False
     parameters: tuple[str, ...] = ()
     forwarding: Forwarding | None = None

@@ -64,9 +64,12 @@ def store_draft(request: _Request, body: schemas.DraftUpload) -> schemas.ModelDr
         content = b64decode("".join(body.content_base64.split()), validate=True)
     except ValueError:
         raise Refused("The body is not valid: `content_base64` is not base64.") from None
-    draft = StoredDraft(body.name, body.file_type, content, request.view.follower.progress.now)
     present = request.view.drafts.listed.get(request.name)
-    if present and present["etag"] == draft.etag:
+    base = body.base_sha256 or None, body.base_version or None
+    if present and not body.base_sha256:
+        base = present["base_sha256"], present["base_version"]
+    draft = StoredDraft(body.name, body.file_type, content, request.view.follower.progress.now, request.actor_id, *base)
+    if present and present["etag"] == draft.etag and present["base_sha256"] == draft.base_sha256:
         return present
     request.check_etag(present["etag"] if present else None)
     if present and not request.if_match:

@@ -5,8 +5,8 @@ from typing import Annotated, Final, Literal, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
-from flowplane_engine.previews.schemas import CallableModel
-from flowplane_engine.protocol.types import Input, about
+from flowplane_engine.previews.schemas import BaseDigest, CallableModel
+from flowplane_engine.protocol.types import Attributed, Input, about
 
 MAX_DRAFT_BYTES: Final = 2 * 2**20
 
@@ -24,9 +24,15 @@ class DraftUpload(DraftName, kw_only=True):
 
     file_type: DraftKind
     content_base64: Annotated[str, about("At most 2 MB, which are stored unchanged.", max_bytes=MAX_DRAFT_BYTES)]
+    base_sha256: BaseDigest = ""
+    base_version: Annotated[
+        int,
+        msgspec.Meta(ge=0, le=2**31 - 1),
+        about("That file's version. Without `base_sha256`, both stay as they are.", since="1.9.0"),
+    ] = 0
 
 
-class ModelDraft(TypedDict):
+class ModelDraft(Attributed):
     """A model that is being edited."""
 
     id: str
@@ -35,6 +41,8 @@ class ModelDraft(TypedDict):
     size: int
     changed_at: datetime
     etag: str
+    base_sha256: NotRequired[Annotated[str | None, about("Of the deployed file from which the draft was begun.")]]
+    base_version: NotRequired[int | None]
     sha256: NotRequired[Annotated[str, about("Of its content, from engine 1.8.0 on.")]]
     models: NotRequired[Annotated[list[CallableModel], about("The first 100, from engine 1.8.0 on.")]]
 

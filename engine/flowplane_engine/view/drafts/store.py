@@ -24,6 +24,9 @@ class StoredDraft(msgspec.Struct, frozen=True):
     file_type: DraftKind
     content: bytes
     changed_at: int
+    changed_by: str | None = None
+    base_sha256: str | None = None
+    base_version: int | None = None
 
     @property
     def etag(self) -> str:
@@ -38,6 +41,9 @@ class StoredDraft(msgspec.Struct, frozen=True):
             "file_type": self.file_type,
             "size": len(self.content),
             "changed_at": to_datetime(self.changed_at),
+            "changed_by": self.changed_by,
+            "base_sha256": self.base_sha256,
+            "base_version": self.base_version,
             "etag": self.etag,
             "sha256": hashlib.sha256(self.content).hexdigest(),
             "models": list_models(self.content, is_form=self.file_type == "form"),

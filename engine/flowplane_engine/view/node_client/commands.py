@@ -11,6 +11,7 @@ from urllib.parse import quote, urlencode
 import msgspec
 
 from flowplane_engine.core.commands.job_leases import ANY_LEASE
+from flowplane_engine.core.tables.change_log import ChangeFilter
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.protocol.erasures import PURGE_PATH
 from flowplane_engine.protocol.manual_actions import MANUAL_PATH
@@ -54,14 +55,24 @@ class Message(TypedDict):
 # Models and documents
 
 
-def deploy(multipart_body: bytes, content_type: str) -> Command:
+def deploy(multipart_body: bytes, content_type: str, author_id: str) -> Command:
     """Deploy the files in the parts named `resources`."""
-    return Command("POST", "/v2/deployments", multipart_body, content_type)
+    return Command("POST", "/v2/deployments", multipart_body, content_type, author_id=author_id)
 
 
-def delete_resource(key: int) -> Command:
+def delete_resource(key: int, author_id: str) -> Command:
     """Delete a version of a process, a form or a DMN file."""
-    return _write("POST", f"resources/{key}/deletion", {})
+    return Command("POST", f"/v2/resources/{key}/deletion", b"{}", author_id=author_id)
+
+
+def list_changes(wanted: ChangeFilter) -> Command:
+    """Read the first partition's part of the change log."""
+    return _call_partition("ListChanges", 0, wanted=wanted)
+
+
+def erase_changes(ids: Sequence[int], *, with_names: bool) -> Command:
+    """Erase the values of entries in that part."""
+    return _call_partition("EraseChanges", 0, ids=ids, with_names=with_names)
 
 
 def read_form(key: int | str) -> Command:

@@ -11,6 +11,7 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.protocol.routes.changes import OutboundSetting
 from flowplane_engine.protocol.sender_keys import KeyDigests
 from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.view.settings.authors import changing_for
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
@@ -54,8 +55,10 @@ class SenderKeys:
 
     def delete_revoked(self) -> None:
         """Keep the files bounded. Raises `OSError`."""
-        for key_id in self.entries.keys() - self.valid.keys():
-            self.entries.delete(key_id)
+        # The caller has not revoked them.
+        with changing_for(None):
+            for key_id in self.entries.keys() - self.valid.keys():
+                self.entries.delete(key_id)
 
     def list_digests(self) -> KeyDigests:
         """Return what a node needs to check a key."""

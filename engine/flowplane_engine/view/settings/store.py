@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
+from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
+from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -33,8 +34,13 @@ _PAUSED: Final = "-paused"
 class Entries(Mapping[str, _Entry]):
     """The settings of one section, by their ids. A change that raises `OSError` leaves them as they were."""
 
-    def __init__(self, files: dict[tuple[type[_Entry], str], EntryFile[_Entry]]) -> None:
-        """`files` are by the class of their entries, and by how their names end."""
+    def __init__(
+        self,
+        files: dict[tuple[type[_Entry], str], EntryFile[_Entry]],
+        watch: Callable[[str, _Entry | None, _Entry | None], AbstractContextManager[None]],
+    ) -> None:
+        """`files` are by the class of their entries, and by how their names end. See `SettingsStore.watch`."""
+        self._watch = watch
         self._files = files
         self._written = {place: file.entries for place, file in files.items()}
         # After a crash during a move, an entry is in two files. The last one counts, so a pause holds.
@@ -80,7 +86,11 @@ class Entries(Mapping[str, _Entry]):
         """An entry that moves is written to its new file `first`, so that no crash loses it."""
         places = sorted(self._files, key=lambda place: place != first)
         try:
-            self._write(entries, places)
+            with ExitStack() as watched:
+                for key in self._entries | entries:
+                    if self._entries.get(key) is not entries.get(key):
+                        watched.enter_context(self._watch(key, self._entries.get(key), entries.get(key)))
+                self._write(entries, places)
         except OSError:
             with suppress(OSError):
                 self._write(self._entries, places[::-1])
@@ -101,10 +111,17 @@ def _find_place(entry: _Entry) -> tuple[type[_Entry], str]:
 
 
 class SettingsStore:
-    """A section is read once, as a whole. Models are large, so each is read when it is needed."""
+    """A section is read once, as a whole. Models are large, so each is read when it is needed.
+
+    Attributes:
+        opened: each section as its feature has last opened it.
+        watch: surrounds each write. It gets the section or folder, the id, and the entry before and after, or None.
+    """
 
     def __init__(self, data: Path) -> None:
         self.listeners: list[Callable[[Path], None]] = []
+        self.watch: Callable[[str, str, Any, Any], AbstractContextManager[None]] = lambda *_: nullcontext()
+        self.opened: dict[Section, Entries[Any]] = {}
         self._data = data
         self._files: dict[Section, list[EntryFile[Any]]] = {}
         self._model_stalls: dict[tuple[str, str], list[Stall]] = {}
@@ -118,7 +135,8 @@ class SettingsStore:
             for end in ("", _LATER, _PAUSED) if "is_paused" in kind.__struct_fields__ else ("",):
                 files[kind, end] = EntryFile(self._data / f"{stem}{end}.json", kind, self.note_change)
         self._files[section] = list(files.values())
-        return Entries(files)
+        self.opened[section] = Entries(files, partial(self.watch, section))
+        return self.opened[section]
 
     def open_unreplicated(self, name: str, kind: type[_Entry]) -> EntryFile[_Entry]:
         """Read entries that only this node has."""
@@ -138,7 +156,9 @@ class SettingsStore:
         """Replace or remove a monitor's model or a draft. Raises `OSError`."""
         if model is not None or (self._data / folder).exists():
             (self._data / folder).mkdir(mode=0o700, exist_ok=True)
-            self._open_model(model_id, kind, folder).write([] if model is None else [model], keeps_unread=False)
+            file = self._open_model(model_id, kind, folder)
+            with self.watch(folder, model_id, next(iter(file.entries), None), model):
+                file.write([] if model is None else [model], keeps_unread=False)
         self._model_stalls.pop((folder, model_id), None)
 
     def find_stalls(self) -> list[Stall]:

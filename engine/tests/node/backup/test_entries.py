@@ -51,6 +51,7 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
             assert read_settings(others) == dict.fromkeys(settings, True) | {"orders": None}
             assert others.ask("repairs")["items"] == others.ask("deliveries")["items"] == []
             assert not others.ask("connectors")["is_enabled"]
+            assert {"deployment", "webhook"} <= {it["kind"] for it in others.ask("changes")["items"]}
     with start("stranger", *prefix.restoring(2), key="wrong") as node, ViewClient(node.port) as client:
         assert (read_settings(client), node.waiting_instances()) == ({}, {key})
         assert not client.ask("connectors")["is_enabled"]

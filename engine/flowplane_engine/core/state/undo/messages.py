@@ -102,7 +102,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.RemoteUnsubscribed: _plan_remote,
     e.BacklogPostponed: _plan_backlog,
     e.BacklogEnded: _plan_backlog,
-    e.SignalBroadcast: lambda state, _: plan_attribute(state, "last_key"),
+    e.SignalBroadcast: lambda state, event: plan_attribute(state, "changes" if event.change else "last_key"),
     e.SignalPostponed: lambda state, _: (_remove_last_signal, len(state.signals)),
     e.SignalContinued: lambda state, _: (_restore_first_signal, state.signals[0], len(state.signals)),
     e.RequestSent: _plan_request,

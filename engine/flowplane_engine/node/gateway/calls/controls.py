@@ -8,8 +8,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import Limits
+from flowplane_engine.core.records.changes import ChangeKind
+from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.listings import list_instance_keys, list_message_keys
+from flowplane_engine.node.gateway.calls.change_log import find_author
 from flowplane_engine.node.gateway.own_protocol import ClusterVariableList, Done, JobLimitList, NewLimits, Removed
 from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
 
@@ -45,6 +48,7 @@ class ControlCalls:
             request.process_id,
             partition.host.find_common_format(),
             is_paused=request.is_paused,
+            author=find_author(),
         )
         return Done()
 
@@ -52,14 +56,18 @@ class ControlCalls:
         """Change some limits, and return what is set for each."""
         partition = self._partition
         engine = partition.engine
-        await partition.submit(engine.set_limits, request.limits, partition.host.find_common_format())
+        await partition.submit(
+            engine.set_limits, request.limits, partition.host.find_common_format(), author=find_author()
+        )
         return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
 
     async def set_job_limit(self, request: NewJobLimit) -> Done:
         """Set or remove a job type's limit."""
         partition = self._partition
         max_format = partition.host.find_common_format()
-        await partition.submit(partition.engine.set_job_limit, request.job_type, request.limit, max_format)
+        await partition.submit(
+            partition.engine.set_job_limit, request.job_type, request.limit, max_format, author=find_author()
+        )
         return Done()
 
     async def list_job_limits(self, _: Done) -> JobLimitList:
@@ -72,14 +80,15 @@ class ControlCalls:
         partition = self._partition
         command = partition.engine.change_cluster_variable
         max_format = partition.host.find_common_format()
-        return ClusterVariableList(
-            [await partition.submit(command, request.variable, request.expected_version, max_format)]
+        stored = await partition.submit(
+            command, request.variable, request.expected_version, max_format, author=find_author()
         )
+        return _list_variables(partition.engine.state, [stored])
 
     async def list_cluster_variables(self, _: Done) -> ClusterVariableList:
         """Return all cluster variables."""
         async with self._partition.reading() as state:
-            return ClusterVariableList(state.cluster_variables.rows)
+            return _list_variables(state, state.cluster_variables.rows)
 
     async def cancel_instances(self, request: Removal) -> Removed:
         """Cancel the top-level instances of a process that run now."""
@@ -131,6 +140,11 @@ class ControlCalls:
             removed.count += await partition.submit(partition.engine.delete_messages, keys)
         await partition.wait_for_disk()
         return removed
+
+
+def _list_variables(state: State, variables: list[ClusterVariable]) -> ClusterVariableList:
+    last_changes = {it.subject: (it.author, it.time) for it in state.changes if it.kind == ChangeKind.CLUSTER_VARIABLE}
+    return ClusterVariableList(variables, last_changes)
 
 
 async def _collect(list_next: Callable[[int, int], list[int]], last_key: int) -> array[int]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.commands.deletions import check_unused
 from flowplane_engine.node.gateway.arguments import refuse_field
+from flowplane_engine.node.gateway.calls.change_log import find_author
 from flowplane_engine.node.gateway.own_protocol import Done, Lookup
 from flowplane_engine.node.gateway.protocol import gateway
 
@@ -27,7 +28,10 @@ class DeletionCalls:
         refuse_field(request, "deleteHistory", _NO_HISTORY)
         partition = self._partition
         await partition.submit(
-            partition.engine.delete_resource, request.resourceKey, partition.host.find_common_format()
+            partition.engine.delete_resource,
+            request.resourceKey,
+            partition.host.find_common_format(),
+            author=find_author(),
         )
         return describe_deletion(request.resourceKey)
 

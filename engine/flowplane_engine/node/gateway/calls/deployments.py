@@ -7,10 +7,12 @@ from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.commands.deployments import CheckedFiles, check_decisions, kind_of, list_checked
+from flowplane_engine.core.records.changes import Author
 from flowplane_engine.core.records.requests import AddForm
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
+from flowplane_engine.node.gateway.calls.change_log import find_author
 from flowplane_engine.node.gateway.own_protocol import DeployedVersion, DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.warnings import attach_warnings
@@ -60,11 +62,16 @@ class DeploymentCalls:
 
     async def deploy_previewed(self, request: PreviewedDeployment) -> DeployedVersions:
         """Deploy files, unless their preview is out of date."""
-        deployed = await self._deploy(request.files, request.preview_id, request.dialect)
+        author = Author(find_author().id, request.note, request.origins)
+        deployed = await self._deploy(request.files, request.preview_id, request.dialect, author)
         return DeployedVersions([_describe_version(item) for item in deployed])
 
     async def _deploy(
-        self, files: Sequence[tuple[str, bytes]], preview_id: str = "", choice: DialectChoice = DialectChoice.IF_REFUSED
+        self,
+        files: Sequence[tuple[str, bytes]],
+        preview_id: str = "",
+        choice: DialectChoice = DialectChoice.IF_REFUSED,
+        author: Author | None = None,
     ) -> list[Deployed]:
         if not files:
             raise invalid_argument("The deployment has no files.")
@@ -76,7 +83,13 @@ class DeploymentCalls:
         if checked:
             await partition.take_turn("checked deployment")
         return await partition.submit(
-            partition.engine.deploy, files, partition.host.find_common_format(), checked, preview_id, choice
+            partition.engine.deploy,
+            files,
+            partition.host.find_common_format(),
+            checked,
+            preview_id,
+            choice,
+            author=author or find_author(),
         )
 
     async def _check_tables(self, files: Sequence[tuple[str, bytes]], choice: DialectChoice) -> CheckedFiles:

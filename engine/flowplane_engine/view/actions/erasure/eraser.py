@@ -7,9 +7,13 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
+from flowplane_engine.core.records.changes import ChangeKind
+from flowplane_engine.core.tables.change_log import ChangeFilter
 from flowplane_engine.protocol.erasures import Purge
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.actions.erasure import removal
 from flowplane_engine.view.actions.erasure.search import Search, list_tree, make_message_place
+from flowplane_engine.view.change_log.log import erase_own, fetch_from_engine, read_own
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.stalls.stall import Reason
@@ -99,6 +103,21 @@ class Eraser:
                 return False
             with transaction(self._database):
                 self._database.executemany("DELETE FROM attachments WHERE key = ?", zip(keys))
+        return True
+
+    async def erase_changes(self, node: NodeClient | None) -> bool:
+        """Erase entries of the change log, with `node` also in the engine, and return whether that has worked."""
+        erase_own(self._database, self._search.find_changes(read_own(self._database)), with_names=True)
+        if node is None:
+            return True
+        try:
+            # The engine's other entries have only numbers, and names from models.
+            for kind in (ChangeKind.CLUSTER_VARIABLE, ChangeKind.DEPLOYMENT):
+                page = await fetch_from_engine(node, ChangeFilter(kinds=(kind,)))
+                if ids := [it.id for it in self._search.find_changes(page.changes)]:
+                    await node.fetch(commands.erase_changes(ids, with_names=True))
+        except Refused:
+            return False
         return True
 
     async def erase_events(self, after: int = 0) -> bool:

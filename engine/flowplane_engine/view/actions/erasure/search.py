@@ -6,6 +6,7 @@ import json
 import re
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.core.records.changes import Change, ChangeKind
 from flowplane_engine.protocol.erasures import make_digest
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.attachments import select_ids
@@ -26,6 +27,7 @@ _EVALUATIONS_AT_ONCE: Final = 100
 _EVALUATIONS: Final = object()
 # A record has only the start of a long value, which is not valid JSON. So its texts and numbers are read one by one.
 _SCALAR: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|-?[0-9][0-9.eE+-]*')
+_WORD: Final = re.compile(r"\w[\w@.+-]{2,}\w")
 # An instance from a snapshot has the snapshot's time instead of its start.
 _START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
 _ATTACHED: Final = f"""WITH erased AS (SELECT value FROM json_each(?1))
@@ -139,6 +141,10 @@ class Search:
                 for _, key, time, *record in rows
                 if any(self.names(it, time, _EVALUATIONS) for it in _list_values(*record))
             ]
+
+    def find_changes(self, changes: Sequence[Change]) -> list[Change]:
+        """Return the entries of the change log that have a business key in a variable's value, a text or a note."""
+        return [it for it in changes if any(self.names(value, it.time) for value in _list_typed_values(it))]
 
     def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of messages."""
@@ -260,6 +266,17 @@ def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> s
     if failure:
         return values.union(re.findall("'([^']*)'", failure), failure.split())
     return values
+
+
+def _list_typed_values(change: Change) -> set[str | None]:
+    """Outside of variables, a number is a limit or a version, which a short business key must not erase."""
+    is_variable = change.kind == ChangeKind.CLUSTER_VARIABLE
+    texts = [*(change.before or {}).values(), *(change.after or {}).values()]
+    scalars = [it for text in texts for it in _SCALAR.findall(text) if is_variable or it.startswith('"')]
+    values = {find_key(it, []) for it in scalars} | {change.note}
+    if is_variable:
+        values.add(change.name)
+    return values | {word for it in values for word in _WORD.findall(it or "")}
 
 
 def has_cases(database: sqlite3.Connection) -> bool:

@@ -40,7 +40,7 @@ async def deploy(request: ViewRequest) -> int:
             detail = f"You have deployed your own version of “{model_id}”, which the sample would replace."
             raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     body = encode_multipart(("resources", FilePart(name, _read(it), "")) for it, name in _FILES.items())
-    await request.view.node.fetch(commands.deploy(*body))
+    await request.view.node.fetch(commands.deploy(*body, request.actor_id or ""))
     await request.view.node.catch_up()
     return max(find_definitions(request))
 
@@ -57,7 +57,7 @@ async def delete(request: ViewRequest) -> None:
     for model_id in reversed(_FILES):
         for key in [] if is_needed(request, model_id) else _list_versions(request, model_id):
             if await _is_own(request, model_id, key):
-                await request.view.node.call(commands.delete_resource(key))
+                await request.view.node.call(commands.delete_resource(key, request.actor_id or ""))
 
 
 def _list_versions(request: ViewRequest, model_id: str) -> list[int]:

@@ -1,0 +1,102 @@
+"""Lists a cluster's deployments and changes of settings, and undoes them."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.views.decorators.http import require_GET, require_http_methods
+
+from common.errors import Conflict, InvalidRequest, StaleGeneration
+from console.workflows.authors import add_authors
+from console.workflows.page import Json, ViewPage, view_page
+from provisioning import selectors
+from provisioning.workflows.contract import members_of
+from provisioning.workflows.undo import is_deployment, list_needed, undo_change
+from tenants.roles import Permission
+
+_LABELS = members_of("LoggedChangeQuery")["kind"]["labels"]
+# The page on which each kind is changed by hand.
+SETTING_PAGES = {
+    **dict.fromkeys(("deployment", "model_deletion"), "deployments"),
+    **dict.fromkeys(("process_pause", "business_key", "performance"), "processes"),
+    **dict.fromkeys(("connectors", "secret"), "connectors"),
+    **dict.fromkeys(("monitor", "monitor_model"), "monitors"),
+    "cluster_variable": "cluster_variables",
+    "job_limit": "jobs",
+    "limits": "limits",
+    "retention": "retention",
+    "webhook": "alerts",
+    "export": "exports",
+    "source": "sources",
+    "sender_key": "sender_keys",
+}
+
+
+@require_GET
+@view_page()
+def change_list(page: ViewPage) -> HttpResponse:
+    """List the changes, the newest first."""
+    wanted = {it: page.request.GET.get(it, "") for it in ("kind", "name", "changed_by")}
+    found = page.query_part("changes", **wanted, cursor=page.request.GET.get("cursor"))
+    add_words(page, found["items"])
+    kinds = sorted(_LABELS.items(), key=lambda it: it[1])
+    return page.render_list("changes/list", {"wanted": wanted, "found": found, "kinds": kinds}, found)
+
+
+@require_GET
+@view_page()
+def show_change(page: ViewPage, key: int) -> HttpResponse:
+    """Show a change with its whole values."""
+    return page.render("changes/change", _read(page, key))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.WORKFLOWS_WRITE)
+def undo(page: ViewPage, key: int) -> HttpResponse:
+    """Preview the undo of a change, and run it."""
+    if page.request.method == "GET":
+        return page.render("changes/undo", _read(page, key))
+    try:
+        undo_change(page.actor, page.cluster, str(key), preview_id=page.request.POST.get("preview_id", ""))
+    except (Conflict, InvalidRequest, StaleGeneration) as error:
+        return page.render("changes/undo", _read(page, key) | {"refusal": error.message}, HTTPStatus.CONFLICT)
+    messages.success(page.request, "The change was undone.")
+    return redirect(page.url("changes"))
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.CLUSTERS_DELETE)
+def erase(page: ViewPage, key: int) -> HttpResponse:
+    """Erase a setting's logged values after a confirmation."""
+    if page.request.method == "GET":
+        return page.render("changes/erase", _read(page, key))
+    page.change("erase_change_values", key)
+    messages.success(page.request, "The values were erased from the change log.")
+    return redirect(page.url("change", key))
+
+
+def add_words(page: ViewPage, changes: list[Json]) -> None:
+    """Give each change its `author`, its `label`, and the names of the clusters that are its `sources`."""
+    add_authors(page, changes)
+    names = None
+    for change in changes:
+        change["label"] = _LABELS.get(change["kind"], "Setting")
+        if sources := {it["source_cluster_id"] for it in change["versions"]} - {None}:
+            names = names or {str(pk): name for pk, name in selectors.cluster_names(page.actor)}
+            change["sources"] = sorted({names.get(it, "another cluster") for it in sources})
+
+
+def _read(page: ViewPage, key: int) -> Json:
+    change = page.query("changes", key)
+    add_words(page, [change, *change["later_changes"]])
+    plan = change["undo"]
+    return {
+        "change": change,
+        "plan": plan,
+        "may_undo": not plan["refusal"] and set(list_needed(plan)) <= page.actor.permissions,
+        "undo_url": page.url("deploy", undo=key) if is_deployment(plan) else page.url("change_undo", key),
+        "setting_url": page.url(SETTING_PAGES.get(change["kind"], "changes")),
+    }

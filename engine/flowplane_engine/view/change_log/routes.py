@@ -1,0 +1,177 @@
+"""Lists and reads the change log, and erases values in it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+
+from flowplane_engine.core.records.changes import Change, ChangeKind
+from flowplane_engine.core.tables.change_log import ChangeFilter, ChangePage, find_change, select_changes
+from flowplane_engine.protocol.messages import MODELS_FOLDER, Section
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.changes import OutboundSetting, make_etag
+from flowplane_engine.protocol.routes.declaration import FIRST_CHANGE_LOG, Router, Spread
+from flowplane_engine.protocol.types import Page
+from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.change_log import schemas
+from flowplane_engine.view.change_log.fields import SECTIONS, split_setting
+from flowplane_engine.view.change_log.log import ChangeLog, erase_own, fetch_from_engine, read_own
+from flowplane_engine.view.change_log.undo import Current, list_differences, plan_undo
+from flowplane_engine.view.monitors.comparison.comparisons import StoredModel
+from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.settings.store import SettingsStore
+
+_LISTED_DIFFERENCES: Final = 10
+_LISTED_CHARACTERS: Final = 200
+_LATER_CHANGES: Final = 20
+# The settings' own routes need `variables:read` too.
+_WITH_VARIABLES: Final = (ChangeKind.CLUSTER_VARIABLE, ChangeKind.BUSINESS_KEY, ChangeKind.PERFORMANCE)
+_SECTION_OF: Final[dict[str, str]] = {it.kind: section for section, it in SECTIONS.items()}
+
+
+class _View(ReadSide, Protocol):
+    change_log: ChangeLog
+    store: SettingsStore
+
+
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](FIRST_CHANGE_LOG, spread=Spread.FIRST_CELL)
+
+
+@route("GET", "changes")
+async def list_changes(request: _Request, query: schemas.LoggedChangeQuery) -> Page[schemas.LoggedChange]:
+    """List deployments and changes of settings, the newest first.
+
+    Cluster variables, business keys and performance settings are listed only with `variables:read`.
+    """
+    if query.kind in _WITH_VARIABLES:
+        request.require(Scope.READ_VARIABLES)
+    readable = tuple(it for it in ChangeKind if it not in _WITH_VARIABLES or request.may(Scope.READ_VARIABLES))
+    wanted = ChangeFilter(
+        kinds=(query.kind,) if query.kind else readable,
+        text=query.name,
+        author=query.changed_by,
+        resource_keys=frozenset(query.resource_key),
+        before_id=int(query.cursor or 0),
+        limit=query.limit + 1,
+    )
+    of_engine = await fetch_from_engine(request.view.node, wanted)
+    own = select_changes(read_own(request.database, query.kind or ""), wanted)
+    changes = select_changes([*of_engine.changes, *own.changes], wanted).changes
+    return {
+        "items": [_describe_briefly(it) for it in changes[: query.limit]],
+        "next_cursor": str(changes[query.limit - 1].id) if len(changes) > query.limit else None,
+        "total": of_engine.total + own.total,
+        "is_total_exact": True,
+    }
+
+
+@route("GET", "changes/{change_id}")
+async def get_change(request: _Request) -> schemas.LoggedChangeDetail:
+    """Read a change, and what undoing it would do."""
+    change, related = await _find(request)
+    if change.kind in _WITH_VARIABLES:
+        request.require(Scope.READ_VARIABLES)
+    later = [it for it in related.changes if it.id > change.id]
+    current = _read_current(request.view, change) if change.kind in _SECTION_OF else Current(related.current)
+    return {
+        **_describe(change),
+        "later_changes": [_describe_briefly(it) for it in later[:_LATER_CHANGES]],
+        "undo": plan_undo(change, current, later),
+    }
+
+
+@route("POST", "changes/{change_id}/erasure", credential_needs=Scope.ERASE)
+async def erase_change_values(request: _Request) -> schemas.ErasedChanges:
+    """Erase all logged values of a change's setting, or a deployment's note.
+
+    Authors and times stay. The engine's log and backups keep the values for a time.
+    """
+    change, related = await _find(request)
+    # Each value is in two entries, as the new one and as the old one.
+    changes = [change] if change.versions else related.changes
+    if change.kind in _SECTION_OF:
+        erase_own(request.database, changes, with_names=False)
+    else:
+        await request.view.node.fetch(commands.erase_changes([it.id for it in changes], with_names=False))
+    return {"count": len(changes)}
+
+
+async def _find(request: _Request) -> tuple[Change, ChangePage]:
+    """Return the entry in the path, and all entries about its subject."""
+    wanted = ChangeFilter(kinds=tuple(ChangeKind), related_to=request.key or -1)
+    related = select_changes(read_own(request.database), wanted)
+    if not related.changes:
+        related = await fetch_from_engine(request.view.node, wanted)
+    if change := find_change(related.changes, request.key):
+        return change, related
+    raise not_found("The change log has no such entry. Newer entries or a restore may have removed it.")
+
+
+def _read_current(view: _View, change: Change) -> Current:
+    section = _SECTION_OF[change.kind]
+    if section == MODELS_FOLDER:
+        stored = view.store.read_model(change.subject, StoredModel)
+    else:
+        stored = view.store.opened[Section(section)].get(change.subject)
+    setting = stored or view.change_log.find_default(section)
+    fields, secrets = split_setting(section, setting)
+    etag = None
+    if isinstance(setting, OutboundSetting):
+        etag = setting.etag
+    elif setting and section in (Section.RETENTION, Section.MONITORS, MODELS_FOLDER):
+        etag = make_etag(setting)
+    return Current(fields, etag, has_secrets=bool(secrets))
+
+
+def _name_action(change: Change) -> str:
+    if change.versions:
+        return "deployed"
+    if change.before is None:
+        return "created"
+    return "deleted" if change.after is None else "changed"
+
+
+def _describe(change: Change) -> schemas.LoggedChange:
+    versions: list[schemas.LoggedVersion] = [
+        {
+            "resource_key": str(it.key),
+            "draft_id": it.origin.draft_id or None,
+            "source_cluster_id": it.origin.cluster_id or None,
+        }
+        for it in change.versions
+    ]
+    return {
+        "id": str(change.id),
+        "kind": change.kind,
+        "action": _name_action(change),
+        "subject": change.subject,
+        "name": change.name,
+        "changed_at": to_datetime(change.time),
+        "changed_by": change.author or None,
+        "differences": list_differences(change.before, change.after),
+        "is_shortened": False,
+        "sets_secret": change.sets_secret,
+        "is_erased": change.is_erased,
+        "note": change.note or None,
+        "versions": versions,
+    }
+
+
+def _describe_briefly(change: Change) -> schemas.LoggedChange:
+    described = _describe(change)
+    whole = described["differences"]
+    described["differences"] = [
+        {"name": it["name"], "before": _shorten(it["before"]), "after": _shorten(it["after"])}
+        for it in whole[:_LISTED_DIFFERENCES]
+    ]
+    described["is_shortened"] = described["differences"] != whole
+    return described
+
+
+def _shorten(value: str | None) -> str | None:
+    if value and len(value) > _LISTED_CHARACTERS:
+        return f"{value[:_LISTED_CHARACTERS]}…"
+    return value

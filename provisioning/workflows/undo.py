@@ -1,0 +1,67 @@
+"""Undoes an entry of a cluster's change log, with the ordinary operations that the cluster has planned for it."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+from common.errors import Conflict, ControlPlaneError
+from provisioning.errors import OutcomeUnknown
+from provisioning.selectors import ClusterDetail
+from provisioning.workflows.changes import change, list_permissions
+from provisioning.workflows.contract import ROUTES, Json
+from provisioning.workflows.promotions import make_deployment
+from provisioning.workflows.reads import query
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+def list_needed(plan: Json) -> list[Permission]:
+    """Return the permissions of a plan's operations."""
+    return [it for step in plan["steps"] for it in list_permissions(ROUTES[step["operation"]])]
+
+
+def is_deployment(plan: Json) -> bool:
+    """Return whether a plan deploys earlier files again."""
+    return any(step["operation"] == "deploy_models" for step in plan["steps"])
+
+
+def read_replaced(actor: Actor, cluster: ClusterDetail, change_id: str) -> Json:
+    """Return the body of the deployment that undoes another one. Raises as `query`."""
+    body = make_deployment(query(actor, cluster, f"{_locate(change_id)}/bundle"), {})
+    return body | {"note": f"Undoes the change {change_id}"}
+
+
+def undo_change(
+    actor: Actor, cluster: ClusterDetail, change_id: str, *, preview_id: str, dry_run: bool = False
+) -> Json:
+    """Return what was changed, or what would be. Raises as `change`."""
+    actor.require(Permission.WORKFLOWS_WRITE)
+    plan = query(actor, cluster, _locate(change_id))["undo"]
+    if plan["refusal"]:
+        raise Conflict(plan["refusal"])
+    for permission in list_needed(plan):
+        actor.require(permission)
+    if preview_id not in ("", plan["preview_id"]):
+        raise Conflict("There was another change since the preview. Nothing was undone. Check the new preview.")
+    result = {name: plan[name] for name in ("differences", "warnings", "preview_id")}
+    if is_deployment(plan):
+        body = read_replaced(actor, cluster, change_id) | {"dry_run": dry_run}
+        result["preview" if dry_run else "deployment"] = change(actor, cluster, "deploy_models", body=body)
+    elif not dry_run:
+        _run_steps(actor, cluster, plan["steps"])
+    return result
+
+
+def _run_steps(actor: Actor, cluster: ClusterDetail, steps: list[Json]) -> None:
+    for done_count, step in enumerate(steps):
+        try:
+            change(actor, cluster, step["operation"], step["name"], step["body"], if_match=step["if_match"])
+        except ControlPlaneError as error:
+            if not done_count:
+                raise
+            # This error keeps the audit events of the earlier steps.
+            raise OutcomeUnknown(f"Only {done_count} of {len(steps)} versions were deleted. {error.message}") from None
+
+
+def _locate(change_id: str) -> str:
+    return f"changes/{quote(change_id, safe='', errors='replace')}"

@@ -1,0 +1,257 @@
+"""The change log and its undo, in the console and by REST, with a real engine behind them."""
+
+import re
+
+import pytest
+
+from console.workflows.change_log import SETTING_PAGES
+from provisioning.models import Cluster
+from provisioning.workflows.contract import ROUTES, members_of
+from tenants.models import AuditEvent
+from tenants.roles import Role
+from tests.console.pages import text_of
+from tests.factories import make_person
+from tests.provisioning.rows import make_healthy
+from tests.views import ORDER_MODEL_BODY, view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
+
+# These work on instances, their data, or what only one person sees. Every other change must be in `list_lives`.
+NO_SETTINGS = re.compile(
+    r"(task|instances|waits|repairs|messages|signals|timers|jobs/|documents|deliveries|erasures|drafts|changes|rebuild)"
+    r"|.*/(try|test|cancellation)$"
+)
+# Tests of their own cover these.
+DEPLOYING = {"deploy_models", "delete_resource", "add_sample", "remove_sample"}
+KINDS = set(members_of("LoggedChangeQuery")["kind"]["labels"])
+UNDONE, FINAL = True, False
+
+
+def list_lives(engine):
+    """Return for each kind the operation that reads it, and each change with whether it can be undone."""
+    hook = {"url": engine.webhook_url, "headers": {"x-key": "hidden"}}
+    monitor = {"id": "logged", "name": "Logged", "event_types": ["a"]}
+    return {
+        "cluster_variable": (
+            "list_cluster_variables",
+            ("store_cluster_variable", {"name": "a", "scope": "tenant", "value": "0.1234567890123456789012"}, UNDONE),
+            ("store_cluster_variable", {"name": "a", "scope": "tenant", "value": "null"}, UNDONE),
+            ("delete_cluster_variable", {"name": "a", "scope": "tenant"}, UNDONE),
+        ),
+        "job_limit": (
+            "list_job_limits",
+            ("set_job_limit", {"type": "a/b ", "concurrent_jobs": 3}, UNDONE),
+            ("set_job_limit", {"type": "a/b ", "jobs_per_second": 4}, UNDONE),
+            ("delete_job_limit", {"type": "a/b "}, UNDONE),
+        ),
+        "process_pause": ("get_process", ("pause_process", {}, UNDONE), ("resume_process", {}, UNDONE)),
+        "limits": (
+            "get_engine_limits",
+            ("set_engine_limits", {"chain_steps": 50_000}, UNDONE),
+            ("set_engine_limits", {"chain_steps": None}, UNDONE),
+        ),
+        "retention": ("get_retention", ("change_retention", {"event_days": 77}, UNDONE)),
+        "webhook": (
+            "list_webhooks",
+            ("create_webhook", hook, UNDONE),
+            ("change_webhook", {"name": "Night", "reasons": ["incident", "shortage"], "is_paused": True}, UNDONE),
+            ("change_webhook", hook, FINAL),
+            ("rotate_webhook_secret", {}, FINAL),
+            ("delete_webhook", {}, FINAL),
+        ),
+        "export": (
+            "list_exports",
+            ("create_export", {"kind": "events", "destination": hook}, UNDONE),
+            ("change_export", {"types": ["incident.*"], "destination": {"format": "single"}}, UNDONE),
+            ("change_export", {"includes_variables": True}, UNDONE),
+            ("rotate_export_secret", {}, FINAL),
+            ("delete_export", {}, FINAL),
+        ),
+        "source": (
+            "list_sources",
+            ("create_source", {"kind": "messages", "kafka": engine.kafka, "topics": ["logged"]}, UNDONE),
+            ("change_source", {"message": {"name": "paid"}}, UNDONE),
+            ("change_source", {"kafka": {"password": engine.kafka["password"]}}, FINAL),
+            ("delete_source", {}, FINAL),
+        ),
+        "sender_key": (
+            "list_sender_keys",
+            ("create_sender_key", {"name": "Logged"}, UNDONE),
+            ("change_sender_key", {"name": "Renamed", "is_paused": True}, UNDONE),
+            ("delete_sender_key", {}, FINAL),
+        ),
+        "connectors": (
+            "get_connectors",
+            ("change_connectors", {"is_enabled": False}, UNDONE),
+            ("change_connectors", {"is_enabled": True}, UNDONE),
+        ),
+        "secret": (
+            "list_connector_secrets",
+            ("store_connector_secret", {"value": "hidden"}, UNDONE),
+            ("store_connector_secret", {"value": "hidden"}, FINAL),
+            ("delete_connector_secret", {}, FINAL),
+        ),
+        "monitor": (
+            "list_monitors",
+            ("create_monitor", monitor, UNDONE),
+            ("change_monitor", monitor | {"event_types": ["b"]}, UNDONE),
+            ("delete_monitor", {}, UNDONE),
+        ),
+        "monitor_model": (
+            "get_comparison",
+            ("delete_monitor_model", {}, FINAL),
+            ("store_monitor_model", ORDER_MODEL_BODY, UNDONE),
+        ),
+        "business_key": (
+            "get_business_key",
+            *(("choose_business_key", {"variable": it}, UNDONE) for it in ("order", "order.id", "")),
+        ),
+        "performance": (
+            "get_performance_settings",
+            ("set_performance_settings", {"split_variable": "country"}, UNDONE),
+            ("set_performance_settings", {"target_ms": 5000}, UNDONE),
+        ),
+    }
+
+
+def drop_progress(value):
+    """Leave out what changes with time, or with any revision."""
+    if isinstance(value, dict):
+        passing = r"view|etag|use|state|error|progress|lag_ms|.*_at|.*_count"
+        return {name: drop_progress(it) for name, it in value.items() if not re.fullmatch(passing, name)}
+    return list(map(drop_progress, value)) if isinstance(value, list) else value
+
+
+@pytest.fixture
+def view(orders, view_engine):
+    view_engine.serve(make_healthy(orders.row))
+    return f"/clusters/{orders.row.pk}/view"
+
+
+@pytest.fixture
+def call(view, api, alice):
+    client = api(alice)
+
+    def run(operation, name="", body=None):
+        route = ROUTES[operation]
+        response = getattr(client, route.method.lower())(f"/api/v1{view}/{route.fill(name)}", body, format="json")
+        assert response.status_code < 300, (operation, response.text)
+        return response.json() if response.content else {}
+
+    return run
+
+
+def find_latest(call):
+    return call("list_changes")["items"][0]
+
+
+def test_every_operation_and_kind_has_a_test_and_a_page(view_engine):
+    lives = list_lives(view_engine)
+    changing = {it.id for it in ROUTES.values() if it.method != "GET" and not NO_SETTINGS.match(it.path)}
+    assert {step[0] for _, *steps in lives.values() for step in steps} | DEPLOYING == changing
+    assert {*lives, "deployment", "model_deletion"} == KINDS == set(SETTING_PAGES)
+
+
+@pytest.mark.parametrize("kind", sorted(KINDS - {"deployment", "model_deletion"}))
+def test_each_change_is_logged_and_undone(kind, call, view, view_engine, api, browser, alice):
+    view_engine.deploy("logged")
+    name = view_engine.add_monitor()["monitor_id"] if kind == "monitor_model" else "logged"
+    reading, *steps = list_lives(view_engine)[kind]
+    for operation, body, can_undo in steps:
+        before = drop_progress(call(reading, name))
+        count = call("list_changes")["total"]
+
+        secret = call(operation, name, body).get("secret", "hidden")
+
+        listed = call("list_changes")
+        change = listed["items"][0]
+        assert (listed["total"], change["kind"], change["changed_by"]) == (count + 1, kind, str(alice.user.pk))
+        assert not any(it in str(call("get_change", change["id"])) for it in ("hidden", secret))
+        assert ("Preview undo" in text_of(browser(alice), f"{view}/changes/{change['id']}")) is can_undo
+        undone = api(alice).post(f"/api/v1{view}/changes/{change['id']}/undo", {}, format="json")
+        assert undone.status_code == (200 if can_undo else 409), (operation, undone.text)
+        if can_undo:
+            assert drop_progress(call(reading, name)) == before
+            name = call(operation, name, body).get("id", name)
+            assert drop_progress(call(reading, name)) != before
+
+
+def test_a_member_finds_yesterdays_value_and_restores_it(call, view, browser, alice, bob):
+    session = browser(bob)
+    for value in ("5000", '"<b>50"'):
+        call("store_cluster_variable", body={"name": "THRESHOLD", "value": value})
+    assert f"by {alice.user.email}" in text_of(session, f"{view}/cluster-variables")
+    listed = session.get(f"{view}/changes?name=threshold").text
+    assert '<del class="mono">5000</del>' in listed
+    assert "&lt;b&gt;50" in listed
+    url = f"{view}/changes/{find_latest(call)['id']}/undo"
+    preview_id = session.get(url).context["plan"]["preview_id"]
+    call("store_cluster_variable", body={"name": "THRESHOLD", "value": "70"})
+    refused = session.post(url, {"preview_id": preview_id})
+    assert (refused.status_code, "also undoes 1 later change" in refused.text) == (409, True)
+
+    session.post(url, {"preview_id": refused.context["plan"]["preview_id"]})
+
+    change = find_latest(call)
+    assert change["differences"] == [{"name": "value", "before": "70", "after": "5000"}]
+    assert change["changed_by"] == str(bob.user.pk)
+    assert "nothing to undo" in session.post(url).text
+    assert "THRESHOLD" not in str(list(AuditEvent.objects.values()))
+    browser(alice).post(f"{view}/changes/{change['id']}/erase")
+    assert [it["differences"] for it in call("list_changes", body={"name": "THRESHOLD"})["items"]] == [[]] * 4
+
+
+def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, browser, bob):
+    session = browser(bob)
+    first = view_engine.deploy("returned")
+    view_engine.deploy("returned")
+    shown = session.get(session.get(f"{view}/changes/{find_latest(call)['id']}").context["undo_url"]).context
+    (file,) = shown["files"]
+    assert "This file is version 1" in file["warnings"][0]["message"]
+    fields = {it: file[it] for it in ("name", "content_base64")}
+
+    session.post(f"{view}/deploy", fields | {"preview_id": shown["preview"]["preview_id"], "note": "Too slow"})
+
+    (version,) = find_latest(call)["versions"]
+    assert (
+        call("get_resource", version["resource_key"])["content_base64"] == call("get_resource", first)["content_base64"]
+    )
+    listed = text_of(session, f"{view}/deployments?name=returned")
+    assert f"By {bob.user.email}" in listed
+    assert "Too slow" in listed
+
+
+def test_undoing_a_first_deployment_deletes_its_version(call, view, view_engine, browser, bob):
+    view_engine.deploy("mistake")
+    browser(bob).post(f"{view}/changes/{find_latest(call)['id']}/undo")
+    assert call("list_resources", body={"id": "mistake"})["items"] == []
+    assert find_latest(call)["differences"] == [{"name": "Version of process mistake", "before": "1", "after": None}]
+
+
+def test_the_sample_has_an_author_and_pages_join_both_parts_of_the_log(call, alice):
+    call("add_sample")
+    call("remove_sample")
+    wanted = {"changed_by": str(alice.user.pk), "limit": 1, "cursor": ""}
+    kinds = []
+    while wanted["cursor"] is not None:
+        page = call("list_changes", body=wanted)
+        kinds.insert(0, page["items"][0]["kind"])
+        wanted["cursor"] = page["next_cursor"]
+    assert (len(kinds), set(kinds)) == (page["total"], {"deployment", "monitor", "model_deletion"})
+
+
+def test_the_log_gives_nobody_more_than_their_role(call, view, api, alice, bob):
+    viewer = api(make_person(alice.organization, role=Role.VIEWER))
+    url = f"/api/v1{view}/changes"
+    call("store_cluster_variable", body={"name": "SALARY", "value": "1"})
+    assert "SALARY" not in viewer.get(url).text
+    assert viewer.get(f"{url}/{find_latest(call)['id']}").status_code == 403
+    call("change_retention", body={"event_days": 99})
+    assert api(bob).post(f"{url}/{find_latest(call)['id']}/undo", {}, format="json").status_code == 403
+
+
+def test_an_earlier_engine_says_which_release_has_the_log(view, orders, browser, bob):
+    Cluster.objects.filter(pk=orders.row.pk).update(release="1.8.0")
+    assert "1.8.0 keeps no change log" in browser(bob).get(f"{view}/changes").text
