@@ -115,6 +115,7 @@ def send(
     is_change: bool = False,
     view_tokens: ViewTokens | None = None,
     idempotency_key: str = "",
+    traceparent: str = "",
     token: str = "",
 ) -> dict[str, Any]:
     """Return the view's response. The caller has checked the actor's right to read or to write."""
@@ -129,7 +130,7 @@ def send(
     edge = settings.INTERNAL_EDGES.get(row.region_id)
     try:
         response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id, edge=edge).request(
-            route.method, target, token=token, body=body, idempotency_key=idempotency_key
+            route.method, target, token=token, body=body, idempotency_key=idempotency_key, traceparent=traceparent
         )
     except NoResponse as error:
         if is_change and error.was_sent:

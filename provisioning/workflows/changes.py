@@ -45,6 +45,7 @@ def change(
     *,
     if_match: str | None = None,
     idempotency_key: str = "",
+    traceparent: str = "",
 ) -> Json:
     """Run an operation of the contract, or with `dry_run` only preview it. `name` is its path's variable part.
 
@@ -92,6 +93,7 @@ def change(
         content,
         check_precondition(cluster, route, if_match),
         idempotency_key=idempotency_key,
+        traceparent=traceparent,
     )
 
 
@@ -123,6 +125,7 @@ def _run(
     if_match: str | None = None,
     *,
     idempotency_key: str = "",
+    traceparent: str = "",
 ) -> Json:
     target = route.fill(quote(name, safe="", errors="replace"))
     # A node of an earlier release drops the header when it forwards a request, but keeps this parameter.
@@ -131,7 +134,7 @@ def _run(
         # Release 1.7.0 knows only the body's id, and its nodes still serve during an upgrade.
         body = body | {"request_id": body.get("request_id") or idempotency_key}
     header = idempotency_key if supports(cluster.situation.release, Feature.IDEMPOTENCY_KEYS) else ""
-    call = partial(send, actor, cluster, route, target, encode(body), idempotency_key=header)
+    call = partial(send, actor, cluster, route, target, encode(body), idempotency_key=header, traceparent=traceparent)
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return warn_of_unknown_groups(actor, body, call()) if route.id == "deploy_models" else call()
     rule = RULES[route.id]

@@ -328,6 +328,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     revoked_below_version: int = 0
     # A request with a `rest_route` does not wait until the history has all acknowledged commands.
     may_lag: bool = False
+    traceparent: str = ""
 
     @property
     def needs_latest(self) -> bool:
@@ -370,6 +371,11 @@ class Command(msgspec.Struct, tag="Command"):
     content_type: str = ""
     idempotency_key: str = ""
     author_id: str = ""
+    traceparent: str = ""
+
+    def in_trace(self, traceparent: str) -> Command:
+        """Return the command with the trace context of the request that has caused it."""
+        return msgspec.structs.replace(self, traceparent=traceparent)
 
 
 class AskCell(msgspec.Struct, tag="AskCell"):

@@ -126,7 +126,10 @@ def _change(view: LiveView, route: ViewRoute, cluster: selectors.ClusterDetail, 
         key = etags.digest(f"{view.actor.principal_id} {parse_key(request.headers[KEY_HEADER])}".encode())
     header = request.headers.get("If-Match")
     if_match = ",".join(f'"{it}"' for it in etags.read_revisions(header)) or header
-    result = workflows.change(view.actor, cluster, route.id, name, content, if_match=if_match, idempotency_key=key)
+    traceparent = request.headers.get("traceparent", "")
+    result = workflows.change(
+        view.actor, cluster, route.id, name, content, if_match=if_match, idempotency_key=key, traceparent=traceparent
+    )
     if view.query.get("dry_run"):
         return Response(result)
     location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else {}

@@ -6,6 +6,7 @@ Paths, parameters and bodies are workflow state, so no error and no log line of 
 from __future__ import annotations
 
 import http.client
+import re
 import time
 from contextlib import closing
 from http import HTTPStatus
@@ -64,7 +65,14 @@ class ViewClient:
         self._pool_target = f"{address} {part}"
 
     def request(
-        self, method: str, target: str, *, token: str, body: bytes | None = None, idempotency_key: str = ""
+        self,
+        method: str,
+        target: str,
+        *,
+        token: str,
+        body: bytes | None = None,
+        idempotency_key: str = "",
+        traceparent: str = "",
     ) -> NodeResponse:
         """Send a request to `target`, which is quoted and relative to /view/v1/. Raises `NoResponse`, `NoSlot`."""
         try:
@@ -73,7 +81,7 @@ class ViewClient:
             raise NoResponse(f"{self._address} was not called, because it has just timed out", was_sent=False) from None
         started = time.monotonic()
         try:
-            response = self._send(method, target, token, body, idempotency_key)
+            response = self._send(method, target, token, body, idempotency_key, traceparent)
         except NoResponse as error:
             self._record_failure(started, self._timeouts.read if error.was_sent else self._timeouts.connect)
             raise
@@ -87,10 +95,15 @@ class ViewClient:
         has_timed_out = time.monotonic() - started >= timeout_seconds * _TIMED_OUT_FRACTION
         pools.record_outcome(self._pool_target, has_timed_out=has_timed_out)
 
-    def _send(self, method: str, target: str, token: str, body: bytes | None, idempotency_key: str) -> NodeResponse:
+    def _send(
+        self, method: str, target: str, token: str, body: bytes | None, idempotency_key: str, traceparent: str
+    ) -> NodeResponse:
         headers = {"Host": self._address, "Authorization": f"Bearer {token}", "Accept": "application/json"}
         if idempotency_key:
             headers["Idempotency-Key"] = idempotency_key
+        # The engine ignores an invalid value, but some could not even be sent.
+        if re.fullmatch("[!-~]{55,512}", traceparent):
+            headers["traceparent"] = traceparent
         if body is not None:
             headers["Content-Type"] = "application/json"
         # A connection of its own: one from a pool may be half closed, and then a repair's outcome would be unknown.

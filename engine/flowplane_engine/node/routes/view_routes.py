@@ -99,6 +99,7 @@ class ViewRoutes:
         call.content_type = head.content_type
         call.event_headers = head.event_headers
         call.idempotency_key = head.idempotency_key
+        call.traceparent = head.traceparent
         set_precondition(call, head.if_match)
         try:
             response = await self._view.request(call)

@@ -294,6 +294,7 @@ class ViewChild:
                     request.path,
                     content_type=request.content_type,
                     idempotency_key=request.idempotency_key,
+                    traceparent=request.traceparent,
                 )
                 try:
                     response = await self._services.commands(head)(request.body)

@@ -186,11 +186,12 @@ class InboundHooks:
                 await asyncio.sleep(seconds if seconds > _CHEAP_SECONDS else 0)
 
     async def _correlate(self, request: InboundRequest, plan: _Plan) -> Json:
-        reply = await self._node.send(plan.command)
+        command = plan.command.in_trace(request.headers.get("traceparent", ""))
+        reply = await self._node.send(command)
         # A new version reaches the other partitions a moment after its deployment.
         while plan.is_start and reply.status == HTTPStatus.NOT_FOUND and _find_seconds_left(request) > 0:
             await asyncio.sleep(_RETRY_SECONDS)
-            reply = await self._node.send(plan.command)
+            reply = await self._node.send(command)
         if reply.is_success:
             result = decode_json(reply.body)
             keys = {name: int(result[name]) for name in ("processInstanceKey", "messageKey") if name in result}

@@ -116,6 +116,11 @@ class FeatureRequest(Request, Generic[_View_co]):
         return self.merged_at or self.now
 
     @property
+    def traceparent(self) -> str:
+        """The client's header, which may be invalid."""
+        return self.call.traceparent if self.call else ""
+
+    @property
     def database(self) -> sqlite3.Connection:
         """The view's file."""
         return self.reader or self.view.database

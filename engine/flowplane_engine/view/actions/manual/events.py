@@ -100,7 +100,7 @@ async def publish_message(request: ManualRequest, body: schemas.MessageToPublish
         "timeToLive": body.time_to_live_seconds * SECOND,
         "messageId": request.idempotency_key,
     }
-    published = await request.view.node.call(commands.publish_message(message))
+    published = await request.view.node.call(commands.publish_message(message).in_trace(request.traceparent))
     key = int(published["messageKey"])
     receivers = await find_receivers(request, body.correlation_key, key)
     if receivers is None:

@@ -78,7 +78,8 @@ async def start_instance(request: ManualRequest, body: schemas.InstanceStart) ->
         "businessId": body.business_key,
         "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
     }
-    started = await request.view.node.call(commands.start_instance(creation, request.idempotency_key))
+    command = commands.start_instance(creation, request.idempotency_key).in_trace(request.traceparent)
+    started = await request.view.node.call(command)
     key = int(started["processInstanceKey"])
     if not has_starter(request.database, key):
         record_intervention(request, "start", key)
