@@ -75,6 +75,7 @@ SENTENCES: dict[str, str] = {
     "cluster.recover_requested": "Asked to recover a cluster",
     "cluster.recover_withdrawn": "Ended a recovery before the cluster switched regions",
     "cluster.region_switched": "Switched a cluster to its new region",
+    "cluster.expand_disk_requested": "Asked to expand a cluster’s disk",
     "cluster.resize_requested": "Asked to resize a cluster",
     "cluster.continue_requested": "Asked to continue a cluster without its lost data",
     "cluster.continued_after_loss": "Continued a cluster without its lost data",

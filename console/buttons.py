@@ -33,6 +33,8 @@ _CLUSTER_BUTTONS = {
 }
 _SIZE_BUTTONS = {
     **{change: _CLUSTER_BUTTONS[change] for change in (Change.RESIZE, Change.UPGRADE, Change.DOWNGRADE)},
+    Change.EXPAND_DISK: ("act-expand-disk", "Expand disk", "cluster_expand-disk", ""),
+    Change.SCHEDULE: ("act-growth", "Set automatic growth", "cluster_growth", ""),
     Change.MOVE: ("act-move", "Move to another region", "cluster_move", ""),
 }
 _FORMER_ENGINE_BUTTONS = {

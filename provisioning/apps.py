@@ -9,13 +9,14 @@ class ProvisioningConfig(AppConfig):
         from billing.selectors import sizes  # noqa: PLC0415 - it imports models
         from provisioning.selectors.names import load_display_names  # noqa: PLC0415 - as above
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
-        from provisioning.services.notifications import alert_mails, notice_mails  # noqa: PLC0415 - as above
+        from provisioning.services.notifications import alert_mails, growth_mails, notice_mails  # noqa: PLC0415
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
         from provisioning.services.operator.sanctions import notices  # noqa: PLC0415 - as above
         from provisioning.workflows import task_mails  # noqa: PLC0415 - as above
         from tenants.services import closures  # noqa: PLC0415 - as above
 
         alert_mails.register_topics()
+        growth_mails.register_topics()
         task_mails.register_topic()
         notice_mails.register_topic()
         mails.register_topic()

@@ -34,6 +34,7 @@ TOPICS = {
     "docs/run/backups.md": ("backup", "cluster_back", "cluster_schedule"),
     "docs/run/backups.md#point-in-time-recovery": ("archive", "cluster_archive", "point_in_time", "time_restore"),
     "docs/run/changing-a-cluster.md": ("cluster", "operation"),
+    "docs/run/growth.md": ("cluster_expand-disk", "cluster_growth"),
     "docs/run/closing.md": ("organization_close", "account_close", "account_export", "closure", "view_download"),
     "docs/run/comparison.md": ("view_monitor_comparison", "view_monitor_model"),
     "docs/run/console.md": ("clusters", "find", "notifications"),

@@ -68,7 +68,7 @@ def _make_gauges(page: ViewPage, use: Json) -> list[CapacityGauge]:
     size, short = page.cluster.row.size, {name.partition("_")[0] for name in use["shortages"]}
     memory = (use["memory_limit"] or 0) // _MIB or size.memory_mib
     # In a local region, the free space is that of the whole machine.
-    disk = min((use["disk_size"] + use["disk_free_size"]) // _MIB, size.disk_mib)
+    disk = min((use["disk_size"] + use["disk_free_size"]) // _MIB, page.cluster.row.disk_mib)
     return [
         CapacityGauge("Memory", use["memory_size"] // _MIB, memory, "memory" in short),
         CapacityGauge("Disk", -(-use["disk_size"] // _MIB), disk, "disk" in short),

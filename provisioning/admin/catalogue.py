@@ -266,7 +266,7 @@ class SizeAdmin(CatalogueAdmin):
 
     def is_in_use(self, row: Any) -> bool:
         """Also count the clusters that a failed resize would bring back to it."""
-        return super().is_in_use(row) or Cluster.objects.live().filter(previous_size=row).exists()
+        return super().is_in_use(row) or Cluster.objects.live().filter(Q(previous_size=row) | Q(max_size=row)).exists()
 
 
 @admin.register(Release)

@@ -12,6 +12,7 @@ from django.utils.text import capfirst
 
 from billing.models import Plan
 from provisioning.models import Cluster, Region, Release
+from provisioning.models.clusters import DISK_MIB
 from tenants.admin.impact import MAX_LISTED, Impact
 from tenants.models import Credential, Membership, Organization
 
@@ -68,6 +69,6 @@ def _usage_of(limit: str) -> QuerySet[Any, Any]:
         "max_members": Membership.objects.values("organization").annotate(used=Count("pk")),
         "max_credentials_per_cluster": credentials.values("organization", "audience").annotate(used=Count("pk")),
         "max_memory_mib": clusters.annotate(used=Sum(F("size__nodes") * F("size__memory_mib"))),
-        "max_disk_mib": clusters.annotate(used=Sum(F("size__nodes") * F("size__disk_mib"))),
+        "max_disk_mib": clusters.annotate(used=Sum(F("size__nodes") * DISK_MIB)),
     }
     return usage[limit]

@@ -57,6 +57,7 @@ urlpatterns = [
     path(f"{_CLUSTER}/restore", views.RestoreView.as_view(), name="cluster-restore"),
     path(f"{_CLUSTER}/revoke-access", views.RevokeAccessView.as_view(), name="cluster-revoke-access"),
     path(f"{_CLUSTER}/resize", views.ResizeView.as_view(), name="cluster-resize"),
+    path(f"{_CLUSTER}/expand-disk", views.ExpandDiskView.as_view(), name="cluster-expand-disk"),
     path(f"{_CLUSTER}/move", moves.MoveView.as_view(), name="cluster-move"),
     path(f"{_CLUSTER}/recover", moves.RecoverView.as_view(), name="cluster-recover"),
     path(f"{_CLUSTER}/upgrade", views.UpgradeView.as_view(), name="cluster-upgrade"),

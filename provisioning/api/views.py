@@ -198,6 +198,20 @@ class ResizeView(ClusterActionView):
 
 
 @describe_action(
+    "expand_disk",
+    "Expand a cluster's disks",
+    "The nodes keep serving. The space is billed once it has arrived, and a disk never shrinks. Needs the engine 1.9.0 "
+    "or later.",
+    schemas.DiskExpansion,
+)
+class ExpandDiskView(ClusterActionView):
+    """Expands a cluster's disks."""
+
+    service = staticmethod(services.expand_disk)
+    body = schemas.DiskExpansion
+
+
+@describe_action(
     "upgrade_cluster",
     "Upgrade a cluster to a later release",
     "A backup is taken first, unless `without_backup` is true. The cluster rolls back automatically if the engine is "

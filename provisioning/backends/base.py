@@ -144,6 +144,13 @@ class ClusterBackend(Protocol):
         Return "" once it is held, and until then what it waits for. Raises what `start` would raise after the stop.
         """
 
+    def expand_disks(self, desired: DesiredCluster, awaited: Iterable[int], *, fencing_token: int) -> str:
+        """Give all nodes the desired disk, without restarting any.
+
+        Return "" once the `awaited` nodes can use it, and until then what they wait for. Raises `NoCapacity` or
+        `ResizeFailed` if the region cannot give it.
+        """
+
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Give back what `reserve` still holds."""
 

@@ -109,6 +109,15 @@ SIZES = (
     SizeEntry("resilient-4-cells", "Resilient, 4 cells", 12, 12, 3, memory_mib=640, disk_mib=1024, cells=4),
     # A node runs its commands on one core, so these use a machine with many. Each cell is like `small-plus`.
     SizeEntry("multicore-8", "Multicore, 8 cells", 8, 8, 1, memory_mib=1024, disk_mib=2048, cpu_millis=400, cells=8),
+    # With these, each layout above can get more memory.
+    SizeEntry("single-8g", "Single node, 8 GiB", 1, 1, 1, memory_mib=8192, disk_mib=8192, cpu_millis=1000),
+    SizeEntry("resilient-2g", "Resilient, 2 GiB", 3, 3, 3, memory_mib=2048, disk_mib=1024),
+    SizeEntry("resilient-plus-2g", "Resilient plus, 2 GiB", 5, 3, 3, memory_mib=2048, disk_mib=1024),
+    SizeEntry("resilient-6-4g", "Resilient, 6 partitions, 4 GiB", 3, 6, 3, 4096, 20480, cpu_millis=1000),
+    SizeEntry("resilient-10-4g", "Resilient, 10 partitions, 4 GiB", 5, 10, 3, 4096, 40960, cpu_millis=1000),
+    SizeEntry("resilient-2-cells-2g", "Resilient, 2 cells, 2 GiB", 6, 6, 3, 2048, 1024, cells=2),
+    SizeEntry("resilient-4-cells-2g", "Resilient, 4 cells, 2 GiB", 12, 12, 3, 2048, 1024, cells=4),
+    SizeEntry("multicore-8-2g", "Multicore, 8 cells, 2 GiB", 8, 8, 1, 2048, 2048, cpu_millis=400, cells=8),
 )
 
 # Only the former engine used these. The columns may still be written, and the REST field is still sent.

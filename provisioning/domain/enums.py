@@ -107,6 +107,7 @@ class OperationKind(OpenEnum):
     REVOKE_ACCESS = "revoke_access"
     RESTART = "restart"
     RESIZE = "resize"
+    EXPAND_DISK = "expand_disk"
     UPGRADE = "upgrade"
     DOWNGRADE = "downgrade"
     BACK_UP = "back_up"
@@ -163,6 +164,7 @@ class StepKind(OpenEnum):
     UNFREEZE = "unseal"
     CONTINUE = "continue"
     DELIVER_REVOCATION = "revoke_tokens"
+    EXPAND_DISK = "expand_disk"
     # These are never stored as steps: they happen during whichever step is in progress.
     RESTART_HUNG = "restart_hung"
     REPAIR_DRIFT = "repair_drift"
@@ -289,6 +291,7 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.UNFREEZE: "Serve clients again",
     StepKind.CONTINUE: "Continue from the remaining data",
     StepKind.DELIVER_REVOCATION: "Tell the nodes to reject earlier tokens",
+    StepKind.EXPAND_DISK: "Expand the disks while the nodes serve",
     StepKind.RESTART_HUNG: "Restart a node that has stopped responding",
     StepKind.REPAIR_DRIFT: "Repair changed objects",
 }

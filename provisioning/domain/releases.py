@@ -60,6 +60,7 @@ class Feature(Enum):
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
     CELLS = auto()  # several cells form one cluster
     KEPT_EVALUATIONS = auto()  # an erasure by business key can leave the direct evaluations of decisions
+    DISK_EXPANSION = auto()  # it says how full it is, and takes a higher limit for its history while it runs
     LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
     CHANGE_LOG = auto()  # it logs deployments and changes of settings, and knows where files come from
@@ -156,6 +157,7 @@ TABLE = (
         adds=(
             Feature.ACTIVITY,
             Feature.CHANGE_LOG,
+            Feature.DISK_EXPANSION,
             Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
             Feature.TASK_QUEUES,

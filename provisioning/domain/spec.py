@@ -184,6 +184,7 @@ class DesiredCluster:
         gains_room: that resize gives each node more memory or disk, and less of neither.
         succeeds_with_majority: the open change, if there is one, does not wait for nodes that are down or short.
         is_revoking: a revocation of all tokens is open.
+        expanded_disk_mib: each node's disk, if that is more than the size's. A change restarts nothing.
     """
 
     cluster_id: UUID
@@ -216,6 +217,7 @@ class DesiredCluster:
     gains_room: bool = False
     succeeds_with_majority: bool = False
     is_revoking: bool = False
+    expanded_disk_mib: int = 0
 
     @property
     def digest(self) -> str:
@@ -242,6 +244,11 @@ class DesiredCluster:
         if size.cells > 1:
             text += f" cells {size.cells}"
         return sha256(text.encode()).hexdigest()[:16]
+
+    @property
+    def disk_mib(self) -> int:
+        """The disk of each node."""
+        return max(self.size.disk_mib, self.expanded_disk_mib)
 
     @property
     def node_ids(self) -> range:
@@ -304,6 +311,7 @@ class ObservedNode:
         may_hold_only_copy: its memory may have records that no disk has, because its files or its log's are gone.
         lacks_disk: its volume is smaller than the desired size says.
         data_format: the format of its data; 0 if it does not say.
+        history_limit_mib: the history's share of its disk; None if it does not say.
     """
 
     node_id: int
@@ -332,6 +340,7 @@ class ObservedNode:
     may_hold_only_copy: bool = False
     lacks_disk: bool = False
     data_format: int = 0
+    history_limit_mib: int | None = None
 
     @property
     def is_short(self) -> bool:
@@ -514,3 +523,6 @@ class ClusterRequest:
     is_protected: bool = False
     alerts_creator: bool = False
     tags: tuple[tuple[str, str], ...] = ()
+    disk_gib: int | None = None
+    max_disk_gib: int = 0
+    max_size: str = ""

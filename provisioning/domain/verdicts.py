@@ -56,6 +56,7 @@ PRIORS: dict[StepKind, Baseline] = {
     StepKind.UNFREEZE: Baseline(median=1.0, p95=10.0),
     StepKind.CONTINUE: Baseline(median=10.0, p95=120.0),
     StepKind.DELIVER_REVOCATION: Baseline(median=1.0, p95=10.0),
+    StepKind.EXPAND_DISK: Baseline(median=5.0, p95=180.0),
     StepKind.RESTART_HUNG: Baseline(median=35.0, p95=60.0),
     StepKind.REPAIR_DRIFT: Baseline(median=0.5, p95=5.0),
 }

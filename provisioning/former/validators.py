@@ -47,7 +47,7 @@ def validate_new_engine_start(size_slug: str) -> ChangeValidator:
             return ValidatedChange(OperationKind.START_NEW_ENGINE, {}, {}, steps=())
         _require_release_and_quota(row)
         size = _choose_size(row, size_slug)
-        limits.require_capacity(row.organization_id, entitlements.plan_of(row.organization_id), size)
+        limits.require_capacity(row.organization_id, entitlements.plan_of(row.organization_id), size, 0)
         visible = {
             "release": row.channel.default_release,
             "size": size,

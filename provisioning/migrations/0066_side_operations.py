@@ -1,9 +1,9 @@
-"""A backup and a revocation may be open beside a cluster's one change."""
+"""A backup, a revocation and a disk's expansion may be open beside a cluster's one change."""
 
 from django.db import migrations, models
 
 _IS_OPEN = models.Q(state__in=["pending", "running"])
-_IS_SIDE = models.Q(kind__in=["update", "revoke_access", "back_up"])
+_IS_SIDE = models.Q(kind__in=["update", "revoke_access", "back_up", "expand_disk"])
 _CREATE = "CREATE UNIQUE INDEX CONCURRENTLY {} ON provisioning_operation ({}) WHERE state IN ('pending', 'running')"
 _DROP = "DROP INDEX CONCURRENTLY IF EXISTS {}"
 
@@ -24,7 +24,7 @@ class Migration(migrations.Migration):
         _add(
             models.UniqueConstraint(fields=["cluster"], condition=_IS_OPEN & ~_IS_SIDE, name="operation_one_change"),
             "cluster_id",
-            " AND kind NOT IN ('update', 'revoke_access', 'back_up')",
+            " AND kind NOT IN ('update', 'revoke_access', 'back_up', 'expand_disk')",
         ),
         _add(
             models.UniqueConstraint(fields=["cluster", "kind"], condition=_IS_OPEN, name="operation_one_of_kind"),

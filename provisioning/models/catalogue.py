@@ -166,9 +166,10 @@ class Size(models.Model):
     def __str__(self) -> str:
         return self.name
 
-    def has_more_room_than(self, other: Size) -> bool:
+    def has_more_room_than(self, other: Size, expanded_disk_mib: int = 0) -> bool:
         """Return whether a node has more memory or disk than with another size, and less of neither."""
-        changes = (self.memory_mib - other.memory_mib, self.disk_mib - other.disk_mib)
+        more_disk_mib = max(self.disk_mib, expanded_disk_mib) - max(other.disk_mib, expanded_disk_mib)
+        changes = (self.memory_mib - other.memory_mib, more_disk_mib)
         return min(changes) >= 0 and max(changes) > 0
 
     @property
@@ -181,10 +182,14 @@ class Size(models.Model):
         """The memory of all nodes."""
         return self.nodes * self.memory_mib
 
-    @property
-    def total_disk_mib(self) -> int:
-        """The disk of all nodes."""
-        return self.nodes * self.disk_mib
+    def sum_disks_mib(self, expanded_disk_mib: int = 0) -> int:
+        """Return the disk of all nodes, in a cluster that may have expanded them."""
+        return self.nodes * max(self.disk_mib, expanded_disk_mib)
+
+    def has_layout_of(self, other: Size) -> bool:
+        """Return whether the two sizes differ only in what each node gets."""
+        numbers = ("cells", "nodes", "partitions", "replication_factor")
+        return all(getattr(self, name) == getattr(other, name) for name in numbers)
 
     @property
     def estimated_instances(self) -> int:

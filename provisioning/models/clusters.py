@@ -12,7 +12,7 @@ from uuid import UUID
 from django.contrib.postgres.fields import ArrayField
 from django.db import connection, models
 from django.db.models import ExpressionWrapper, F, OuterRef, Q, Subquery
-from django.db.models.functions import Coalesce, Now
+from django.db.models.functions import Coalesce, Greatest, Now
 
 from provisioning import conditions as derived
 from provisioning import sql
@@ -30,6 +30,7 @@ from provisioning.domain.health import Health
 from provisioning.domain.layouts import DataLayout, growth_of
 from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
 from provisioning.domain.situation import is_observe_only
+from provisioning.domain.sizing import MIB_PER_GIB, explain_obstacle
 from provisioning.domain.spec import Lifecycle
 from provisioning.models.catalogue import Channel, Region, Release, Size
 from provisioning.models.choices import choices_of
@@ -46,6 +47,12 @@ PINNED_NUMBERS = range(10**8, 10**9)
 
 # `releases.is_managed` as a filter for clusters and backups.
 IS_MANAGED = Q(release__version__regex=MANAGED_PATTERN)
+
+# Clusters that may grow by themselves.
+HAS_CEILING = Q(max_disk_gib__gt=0) | Q(max_size__isnull=False)
+
+# `Cluster.disk_mib` for queries.
+DISK_MIB = Greatest("size__disk_mib", "expanded_disk_mib")
 
 # Clusters that may still read their `data_source` from the store.
 IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False) | Q(is_recovering=True)
@@ -188,6 +195,17 @@ class Cluster(OwnedByOrganization):
     size_until_disk = models.ForeignKey(
         Size, null=True, editable=False, on_delete=models.PROTECT, related_name="+", db_index=False, db_constraint=False
     )
+    # Each node has at least this disk, whatever the size. An expansion raises it once the space has arrived.
+    expanded_disk_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    # The ceilings of automatic growth. Without one, that resource does not grow.
+    max_disk_gib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    max_size = models.ForeignKey(
+        Size, null=True, editable=False, on_delete=models.PROTECT, related_name="+", db_index=False, db_constraint=False
+    )
+    # The sizes that automatic growth has left since a person last chose one, so that Terraform does not go back.
+    outgrown_sizes = ArrayField(models.CharField(max_length=32), default=list, db_default=[], editable=False)
+    # The `sizing.Obstacle` of each resource that should grow and cannot. The team has been told of these.
+    growth_obstacles = models.JSONField(default=dict, db_default={}, editable=False)
     # A single node's data may have been converted for replicas, and the engine has not served since.
     is_converting = models.BooleanField(default=False, db_default=False, editable=False)
     # How many cells were seen to have data. A further cell of its size is still being added, and may start empty.
@@ -346,6 +364,29 @@ class Cluster(OwnedByOrganization):
     def health(self) -> Health:
         """Its health at the last reconciliation."""
         return derived.read_health(self.stored_health, derived.from_json(self.conditions))
+
+    @property
+    def disk_mib(self) -> int:
+        """The disk of each node."""
+        return max(self.size.disk_mib, self.expanded_disk_mib)
+
+    @property
+    def largest_size(self) -> Size:
+        """The size up to which it grows by itself. A resize may have passed `max_size`, or left its layout."""
+        ceiling = self.max_size
+        if ceiling is not None and ceiling.has_layout_of(self.size) and ceiling.memory_mib > self.size.memory_mib:
+            return ceiling
+        return self.size
+
+    @property
+    def largest_disk_mib(self) -> int:
+        """The disk of each node once it has reached both ceilings."""
+        return max(self.disk_mib, self.largest_size.disk_mib, self.max_disk_gib * MIB_PER_GIB)
+
+    @property
+    def growth_warnings(self) -> list[str]:
+        """Why it does not get the disk or memory that it needs."""
+        return [explain_obstacle(*entry) for entry in sorted(self.growth_obstacles.items())]
 
     @property
     def is_observe_only(self) -> bool:

@@ -19,7 +19,7 @@ class ClusterReading(models.Model):
         Cluster, primary_key=True, on_delete=models.DO_NOTHING, related_name="reading", db_constraint=False
     )
     read_at = models.DateTimeField(null=True)
-    # Each node's `NodeFigures`, with its `cpu_millis`.
+    # Each node's `NodeFigures`, with its `cpu_millis` and its `lasting_memory_percent`.
     nodes = models.JSONField(default=list)
     # The `recent` load and the `periods` of all nodes together (`flowplane_shared.load`), and the `missing_nodes`.
     load = models.JSONField(null=True)
@@ -27,6 +27,8 @@ class ClusterReading(models.Model):
     # Averages since the reading before. 1000 is one core.
     cpu_millis = models.BigIntegerField(default=0)
     records_per_minute = models.BigIntegerField(default=0)
+    # The highest share that a node uses of its disk, its history's limit or its memory.
+    fill_percent = models.BigIntegerField(default=0, db_default=0)
     # Set while an operator waits for the logs.
     requested_at = models.DateTimeField(null=True)
     # Each node's lines from `log_excerpt`.

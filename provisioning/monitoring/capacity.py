@@ -9,11 +9,12 @@ from datetime import timedelta
 from statistics import linear_regression
 
 from django.conf import settings
-from django.db.models import BigIntegerField, Count, F, Q, Sum
+from django.db.models import BigIntegerField, Count, F, Func, Q, Sum
 from django.db.models.functions import Cast, Greatest
 
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import IS_MANAGED, Cluster, Region, RegionDay
+from provisioning.models.clusters import DISK_MIB
 from tenants.db_time import database_now
 
 TREND = timedelta(days=90)
@@ -26,7 +27,7 @@ RESOURCES = ("memory_mib", "cpu_millis")
 _RUNS = Q(IS_MANAGED, lifecycle=Lifecycle.RUNNING) | Q(former_engine_runs=True)
 
 
-def _total(field: str, condition: Q | None = None) -> Sum:
+def _total(field: str | Func, condition: Q | None = None) -> Sum:
     return Sum(Cast(field, BigIntegerField()) * F("size__nodes"), filter=condition, default=0)
 
 
@@ -34,7 +35,7 @@ def _total(field: str, condition: Q | None = None) -> Sum:
 ALLOTTED = {
     "cluster_count": Count("pk"),
     "memory_mib": _total("size__memory_mib", _RUNS),
-    "disk_mib": _total("size__disk_mib"),
+    "disk_mib": _total(DISK_MIB),
 }
 _USED = {f"used_{name}": Sum(f"reading__{name}", filter=_RUNS, default=0) for name in RESOURCES}
 _OF_REGION = {**ALLOTTED, "cpu_millis": _total("size__cpu_millis", _RUNS), **_USED}

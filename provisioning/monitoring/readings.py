@@ -23,11 +23,13 @@ from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend, HasWarnings
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain import sizing
 from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import ConditionType, is_true
 from provisioning.domain.health import NodeState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading, Region
+from provisioning.models.clusters import HAS_CEILING
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -35,6 +37,8 @@ from tenants.db_time import database_now
 logger = logging.getLogger(__name__)
 
 INTERVAL = timedelta(minutes=1)
+# For a cluster that may grow. A load that fills the disk in an hour can fill the history's share in 15 minutes.
+GROWTH_INTERVAL = timedelta(minutes=3)
 # A pass runs every 20 s, and takes one request for each node. A large region gets more, for a rotation in 20 minutes.
 NODES_PER_PASS = 12
 PASSES_PER_ROTATION = 60
@@ -90,8 +94,9 @@ def read_due() -> None:
 
 
 def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
-    """Return those of a region's clusters in which a shortage may have begun or ended."""
-    is_urgent = Q()
+    """Return those of a region's clusters in which a shortage may have begun or ended, or that may have to grow."""
+    is_filling = Q(reading__fill_percent__gte=sizing.WATCH_PERCENT)
+    is_urgent = HAS_CEILING & (is_filling | Q(reading__read_at__lt=Now() - GROWTH_INTERVAL))
     for status in NodeStatus:
         if status.is_shortage:
             is_urgent |= Q(reading__nodes__contains=[{"status": status}])
@@ -162,8 +167,9 @@ def _record(row: Cluster, found: list[NodeFigures]) -> None:
     now, last = database_now(), ClusterReading.objects.filter(cluster=row).first() or ClusterReading()
     before = dict(enumerate(last.nodes))
     nodes = [asdict(node) | {"cpu_millis": _average_cpu(node, before.get(n, {}))} for n, node in enumerate(found)]
-    for node in nodes:
+    for node_id, node in enumerate(nodes):
         del node["load"]
+        node["lasting_memory_percent"] = _find_lasting_memory(found[node_id], before.get(node_id, {}))
     old, new = (_find_positions(row, each) for each in (last.nodes, nodes))
     records = sum(max(new.get(cell, 0) - position, 0) for cell, position in old.items() if position)
     seconds = max((now - (last.read_at or now)).total_seconds(), 1)
@@ -172,10 +178,16 @@ def _record(row: Cluster, found: list[NodeFigures]) -> None:
         "nodes": nodes,
         "memory_mib": sum(node.memory_bytes or 0 for node in found) // _BYTES_PER_MIB,
         "cpu_millis": sum(node["cpu_millis"] or 0 for node in nodes),
+        "fill_percent": max(sizing.measure_disk_percent(nodes, row.disk_mib), sizing.measure_memory_percent(nodes)),
         "records_per_minute": round(records * 60 / seconds),
     }
     figures["load"] = _combine_load(found, last.load, now.timestamp())
     ClusterReading.objects.update_or_create(cluster=row, defaults=figures)
+
+
+def _find_lasting_memory(node: NodeFigures, before: dict[str, Any]) -> int:
+    """Return the share of its memory that a node has used in two readings in a row, so that a peak does not count."""
+    return min(node.memory_percent or 0, before.get("memory_percent") or 0)
 
 
 def _combine_load(found: list[NodeFigures], last: dict[str, Any] | None, now: float) -> dict[str, Any] | None:

@@ -53,6 +53,7 @@ class Change(StrEnum):
     MOVE = auto()
     RECOVER = auto()
     CONTINUE = auto()
+    EXPAND_DISK = auto()
 
 
 # The requests that have no kind of operation of their own.

@@ -12,6 +12,7 @@ from provisioning.policy.declaration import Declaration, Need, Rank, Undo
 from provisioning.policy.moves import movable, recoverable
 from provisioning.policy.rules import (
     able_to_archive,
+    expandable,
     no_other_backup,
     not_growing,
     resumed,
@@ -183,6 +184,16 @@ KINDS: dict[OperationKind, Declaration] = {
         fails_when_late=True,
         undo=Undo.ABANDON,
         how_to_undo="Cancel the backup, or delete it later. The engine and its data are not affected.",
+    ),
+    OperationKind.EXPAND_DISK: Declaration(
+        title="Expand disk",
+        rules=(running, expandable),
+        rank=Rank.BESIDE,
+        steps={StepKind.EXPAND_DISK: ROLLOUT_TIMEOUT},
+        fails_when_late=True,
+        undo=Undo.ABANDON,
+        is_reversible=False,
+        how_to_undo="A disk never shrinks. For a smaller one, create a new cluster from a backup.",
     ),
     OperationKind.RESTORE_BACKUP: Declaration(
         title="Restore backup",

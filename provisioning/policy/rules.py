@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import OperationKind
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
@@ -14,6 +15,7 @@ from provisioning.errors import (
     NotAvailable,
     NotCancellable,
     OperationInProgress,
+    UnsupportedChange,
 )
 from provisioning.policy.archives import archiving_refusal
 
@@ -52,6 +54,22 @@ def no_other_backup(situation: Situation) -> OperationInProgress | None:
         return OperationInProgress("This cluster is moving to another region. Wait for that to finish.")
     is_backing_up = situation.has_pending_backup or situation.operation is OperationKind.BACK_UP
     return second_backup_refusal(is_backing_up=is_backing_up)
+
+
+def expansion_refusal(release: str) -> UnsupportedChange | None:
+    """Return why a cluster on this release can neither expand its disk nor grow by itself, or None."""
+    if supports(release, Feature.DISK_EXPANSION):
+        return None
+    first = FIRST_RELEASE_WITH[Feature.DISK_EXPANSION]
+    return UnsupportedChange(f"Release {release} grows only by a resize. Upgrade the cluster to {first} or later.")
+
+
+def expandable(situation: Situation) -> ControlPlaneError | None:
+    """Refuse to expand disks while another operation is creating, sizing or replacing them."""
+    placing = (OperationKind.CREATE, OperationKind.RESIZE, OperationKind.MOVE, OperationKind.RECOVER)
+    if situation.operation in placing or situation.rollout is not None:
+        return OperationInProgress("The disk can be expanded once the cluster’s current operation has finished.")
+    return expansion_refusal(situation.release)
 
 
 def able_to_archive(situation: Situation) -> ControlPlaneError | None:

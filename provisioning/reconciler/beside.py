@@ -1,6 +1,6 @@
-"""Advance the operations that run beside a cluster's open change: a backup, and a revocation of all tokens.
+"""Advance the operations that run beside a cluster's open change: a backup, a revocation, and a disk's expansion.
 
-Each gets a result of its own, so that neither waits for the change, and neither's failure ends the change.
+Each gets a result of its own, so that none waits for the change, and no failure of theirs ends the change.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from provisioning.errors import BackupFailed, Fenced
 from provisioning.planner import TakeBackup, Wait
 from provisioning.policy.actions import maintenance_or_pause, rollback_discards_work
 from provisioning.policy.kinds import declaration_of
-from provisioning.reconciler import deadlines, delays, results
+from provisioning.reconciler import deadlines, delays, expanding, results
 from provisioning.services import ReconcileResult
 from provisioning.sql import is_unavailable
 from tenants.services.revocations import revoke_all_tokens
@@ -157,4 +157,8 @@ def _waits_for_restart(inputs: read.ReconcileInput, observed: ObservedCluster, c
     return is_outdated or not health.can_spare_node
 
 
-_ADVANCE = {OperationKind.BACK_UP: _advance_backup, OperationKind.REVOKE_ACCESS: _advance_revocation}
+_ADVANCE = {
+    OperationKind.BACK_UP: _advance_backup,
+    OperationKind.REVOKE_ACCESS: _advance_revocation,
+    OperationKind.EXPAND_DISK: expanding.advance,
+}

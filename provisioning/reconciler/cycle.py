@@ -37,7 +37,17 @@ from provisioning.planner import (
     Wait,
 )
 from provisioning.policy.actions import find_backoff, may_skip_repair
-from provisioning.reconciler import beside, deadlines, delays, engine_access, metering, moving, observing, results
+from provisioning.reconciler import (
+    beside,
+    deadlines,
+    delays,
+    engine_access,
+    expanding,
+    metering,
+    moving,
+    observing,
+    results,
+)
 from provisioning.services import ReconcileResult, retained_volumes
 from provisioning.services.cluster.repeated_upgrades import repeat_upgrade
 from provisioning.services.stores.store_imports import provide_backup
@@ -139,6 +149,7 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
         backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
         observed = observing.observe(inputs, backend)
         engine_access.sync_nodes(inputs.row, backend, observed)
+        expanding.sync_nodes(inputs.desired, backend, observed)
         metering.read_if_due(inputs, backend, observed)
         action = observing.next_action(inputs, observed)
         if action is None:

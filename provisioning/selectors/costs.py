@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from uuid import UUID
 
 from django.db.models import Count, QuerySet
@@ -16,19 +16,21 @@ from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.resource_costs import RunningCost, list_running_costs
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Size, SleepState
-from provisioning.selectors.quota import ClusterQuota, cluster_quota
+from provisioning.models.clusters import DISK_MIB
+from provisioning.selectors.quota import ClusterQuota, cluster_quota, select_claimed_disk
 from provisioning.selectors.sleep import TEMPORARY_REASONS
 from tenants.actor import Actor
 
 
 @dataclass(frozen=True, slots=True)
 class CostChange:
-    """What a cluster adds to its organization's month, before and after a change."""
+    """What a cluster adds to its organization's month, before and after a change, and at its ceilings."""
 
     prices: CurrentPrices
     before: int
     after: int
     runs_afterwards: bool
+    highest: int | None = None
 
     @property
     def on_top(self) -> list[PriceRule]:
@@ -54,16 +56,35 @@ class SizeOffers:
     quota: ClusterQuota
 
 
+def footprint_of(size: Size, expanded_disk_mib: int, *, is_running: bool = True) -> Footprint:
+    """Return what a cluster with this size and disk is charged for."""
+    return Footprint(size.slug, size.sum_disks_mib(expanded_disk_mib), is_running)
+
+
+def highest_footprint_of(row: Cluster) -> Footprint:
+    """Return what a running cluster is charged for once it has reached its ceilings."""
+    return footprint_of(row.largest_size, row.largest_disk_mib)
+
+
+def estimate_sizes(row: Cluster, sizes: Iterable[Size]) -> dict[Size, int]:
+    """Return a cluster's month with each size and its largest disk. Without prices, all cost nothing."""
+    if (prices := load_current_prices(row.organization_id)) is None:
+        return dict.fromkeys(sizes, 0)
+    others = _load_others(row.organization_id, row.pk)
+    return {size: prices.estimate_month(footprint_of(size, row.largest_disk_mib), others) for size in sizes}
+
+
 def size_offers(actor: Actor, sizes: Iterable[Size], resized: Cluster | None = None) -> SizeOffers:
     """Return the offers for a new running cluster, or for one that is to change its size."""
     quota = cluster_quota(actor)
     prices = load_current_prices(actor.organization) if may_see_prices(actor) else None
     others = _load_others(actor.organization, resized.pk if resized else None) if prices else []
-    replaced = resized.size if resized and resized.release.is_managed else None
+    replaced = resized if resized and resized.release.is_managed else None
+    expanded_mib = resized.expanded_disk_mib if resized else 0
 
     def offer(size: Size) -> SizeOffer:
-        price = prices.estimate_month(Footprint(size.slug, size.total_disk_mib), others) if prices else None
-        needs = quota.needs_of(size, replaced)
+        price = prices.estimate_month(footprint_of(size, expanded_mib), others) if prices else None
+        needs = quota.needs_of(size, replaced, expanded_mib)
         return SizeOffer(price, next((capacity for capacity, more in needs if not capacity.fits(more)), None))
 
     return SizeOffers(prices.currency if prices else None, {size.slug: offer(size) for size in sizes}, quota)
@@ -75,7 +96,7 @@ def cluster_costs(actor: Actor) -> dict[UUID, RunningCost]:
     footprints = [
         Footprint(size, nodes * disk_mib, lifecycle == Lifecycle.RUNNING, resource_id=key)
         for key, size, nodes, disk_mib, lifecycle in rows.values_list(
-            "pk", "size", "size__nodes", "size__disk_mib", "lifecycle"
+            "pk", "size", "size__nodes", DISK_MIB, "lifecycle"
         )
     ]
     # All clusters share the allowances, so those outside the actor's limits count too.
@@ -89,13 +110,22 @@ def load_footprint(cluster_id: UUID) -> Footprint | None:
     return next(iter(_load_footprints(Cluster.objects.counted().filter(pk=cluster_id))), None)
 
 
-def estimate_change(row: Cluster, before: Footprint | None, after: Footprint | None) -> CostChange | None:
+def estimate_change(
+    row: Cluster, before: Footprint | None, after: Footprint | None, *, sets_ceiling: bool = False
+) -> CostChange | None:
     """Return the cost of a cluster's change. None if it changes nothing that is charged, or there are no prices."""
-    if before == after or (prices := load_current_prices(row.organization_id)) is None:
+    if (before == after and not sets_ceiling) or (prices := load_current_prices(row.organization_id)) is None:
         return None
     others = _load_others(row.organization_id, row.pk)
     amounts = prices.estimate_month(before, others), prices.estimate_month(after, others)
-    return CostChange(prices, *amounts, runs_afterwards=bool(after and after.is_running))
+    highest = None
+    if after is not None and (row.max_disk_gib or row.max_size_id):
+        at_ceilings = highest_footprint_of(row)
+        # The change may be an expansion beyond the ceiling, which the row does not show yet.
+        highest = prices.estimate_month(
+            replace(at_ceilings, disk_mib=max(at_ceilings.disk_mib, after.disk_mib)), others
+        )
+    return CostChange(prices, *amounts, runs_afterwards=bool(after and after.is_running), highest=highest)
 
 
 def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
@@ -104,12 +134,12 @@ def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
     asleep = set(states.values_list("cluster", flat=True))
     rows = Cluster.objects.for_organization(organization_id).counted().select_related("size")
     return {
-        row.pk: Footprint(
-            row.size_id,
-            row.size.total_disk_mib,
+        row.pk: footprint_of(
+            row.size,
+            row.claimed_mib,  # type: ignore[attr-defined]
             is_running=row.lifecycle == Lifecycle.RUNNING or row.resumes_when_lifted or row.pk in asleep,
         )
-        for row in rows
+        for row in rows.annotate(claimed_mib=select_claimed_disk())
     }
 
 
@@ -127,7 +157,8 @@ def _load_others(organization_id: UUID, cluster_id: UUID | None) -> list[Footpri
 
 
 def _load_footprints(clusters: QuerySet[Cluster]) -> list[Footprint]:
-    groups = clusters.values_list("size", "size__nodes", "size__disk_mib", "lifecycle").annotate(Count("pk"))
+    rows = clusters.annotate(claimed_mib=select_claimed_disk())
+    groups = rows.values_list("size", "size__nodes", "claimed_mib", "lifecycle").annotate(Count("pk"))
     return [
         Footprint(size, nodes * disk_mib, lifecycle == Lifecycle.RUNNING, count)
         for size, nodes, disk_mib, lifecycle, count in groups.order_by()

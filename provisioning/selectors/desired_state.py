@@ -68,6 +68,7 @@ def desired_of(
             cpu_millis=row.size.cpu_millis,
             cells=row.size.cells,
         ),
+        expanded_disk_mib=row.expanded_disk_mib,
         audience=row.audience.value,
         revocation=DesiredRevocation(row.audience.revoked_below_version, row.audience.version_revocation_number),
         host_name=host_name_of(row),
@@ -143,6 +144,7 @@ def manifest_of(row: Cluster) -> dict[str, str]:
         # Absent when off, so that the manifests of existing clusters stay as they are.
         **({"archive_days": str(row.archive_days)} if row.archive_days else {}),
         **({"message_partitions": str(row.message_partitions)} if _has_grown(row) else {}),
+        **({"disk_mib": str(row.expanded_disk_mib)} if row.expanded_disk_mib else {}),
         **({"labels": " ".join(row.required_labels)} if row.required_labels else {}),
         **({"placement": str(row.placement), "domain": row.home_domain} if row.placement else {}),
         **({"restarts": str(row.requested_restarts)} if row.requested_restarts else {}),

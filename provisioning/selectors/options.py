@@ -72,6 +72,12 @@ def sizes_for(row: Cluster) -> list[Size]:
     return [size for size in runnable if not layouts.resize_refusal(row.layout, size, CURRENT_RELEASE)]
 
 
+def sizes_with_more_memory(row: Cluster) -> list[Size]:
+    """Return the available sizes to which a cluster could grow by itself, the smallest first."""
+    larger = Size.objects.filter(is_offered=True, memory_mib__gt=row.size.memory_mib).order_by("memory_mib", "slug")
+    return [size for size in larger if size.has_layout_of(row.size)]
+
+
 def sizes_on_new_engine(row: Cluster) -> list[Size]:
     """Return the sizes with which a cluster can move to the new engine, its current size first."""
     sizes = Size.objects.filter(Q(is_offered=True) | Q(pk=row.size_id)).order_by("nodes", "memory_mib", "slug")

@@ -5,12 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from uuid import UUID
 
-from django.db.models import Count, F, Sum
+from django.db.models import Count, F, OuterRef, PositiveIntegerField, Subquery, Sum
+from django.db.models.fields.json import KT
+from django.db.models.functions import Cast, Greatest
 
 from billing import entitlements
 from billing.entitlements import Capacity
 from billing.plans import PlanTerms
-from provisioning.models import Cluster, Size
+from provisioning.domain.enums import OPEN_STATES, OperationKind
+from provisioning.models import Cluster, Operation, Size
+from provisioning.models.clusters import DISK_MIB
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -34,12 +38,21 @@ class ClusterQuota:
         """Memory and disk, as far as they have a limit."""
         return [capacity for capacity in (self.memory, self.disk) if capacity.limit_mib is not None]
 
-    def needs_of(self, size: Size, replaced: Size | None) -> list[tuple[Capacity, int]]:
-        """Return how much more memory and disk a cluster of this size takes, in place of one of another size."""
-        memory, disk = size.total_memory_mib, size.total_disk_mib
+    def needs_of(self, size: Size, replaced: Cluster | None, expanded_disk_mib: int = 0) -> list[tuple[Capacity, int]]:
+        """Return how much more memory and disk a cluster takes with this size and disk, in place of what it has."""
+        memory = size.total_memory_mib
+        disk = size.sum_disks_mib(expanded_disk_mib)
         if replaced:
-            memory, disk = memory - replaced.total_memory_mib, disk - replaced.total_disk_mib
+            memory -= replaced.size.total_memory_mib
+            disk -= replaced.size.sum_disks_mib(replaced.expanded_disk_mib)
         return [(self.memory, memory), (self.disk, disk)]
+
+
+def select_claimed_disk() -> Greatest:
+    """Select a cluster's disk for each node, or what it is being expanded to. Two requests must not share one room."""
+    expansions = Operation.objects.filter(cluster=OuterRef("pk"), kind=OperationKind.EXPAND_DISK, state__in=OPEN_STATES)
+    requested = expansions.values(mib=Cast(KT("changes__disk_mib__1"), PositiveIntegerField()))
+    return Greatest(DISK_MIB, Subquery(requested))
 
 
 def cluster_quota(actor: Actor) -> ClusterQuota:
@@ -54,7 +67,7 @@ def measure_quota(organization_id: UUID, plan: PlanTerms) -> ClusterQuota:
     used = clusters.aggregate(
         count=Count("pk"),
         memory=Sum(F("size__nodes") * F("size__memory_mib"), default=0),
-        disk=Sum(F("size__nodes") * F("size__disk_mib"), default=0),
+        disk=Sum(F("size__nodes") * select_claimed_disk(), default=0),
     )
     memory = Capacity("memory", used["memory"], plan.max_memory_mib)
     return ClusterQuota(used["count"], plan.max_clusters, memory, Capacity("disk", used["disk"], plan.max_disk_mib))

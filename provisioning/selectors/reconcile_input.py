@@ -212,7 +212,7 @@ def _succeeds_with_majority(row: Cluster, situation: Situation) -> bool:
 
 
 def _gains_room(row: Cluster) -> bool:
-    return row.previous_size is not None and row.size.has_more_room_than(row.previous_size)
+    return row.previous_size is not None and row.size.has_more_room_than(row.previous_size, row.expanded_disk_mib)
 
 
 def _pending_backup(name: str) -> Subquery:

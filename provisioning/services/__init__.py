@@ -17,6 +17,7 @@ from provisioning.services.cluster.clusters import (
     update_cluster,
     upgrade_cluster,
 )
+from provisioning.services.cluster.disks import expand_disk
 from provisioning.services.cluster.operation_requests import cancel_operation, force_operation, retry_operation
 from provisioning.services.cluster.points_in_time import create_cluster_as_of, restore_to_time
 from provisioning.services.cluster.previews import Preview, preview, preview_backup_deletion
@@ -39,6 +40,7 @@ __all__ = [
     "delete_backup",
     "downgrade_cluster",
     "drill_backup",
+    "expand_disk",
     "force_operation",
     "preview",
     "preview_backup_deletion",

@@ -108,6 +108,7 @@ def _build_copy(backup: Backup) -> Cluster:
         region_id=source.region_id,
         required_labels=source.required_labels,
         size=source.size,
+        expanded_disk_mib=source.expanded_disk_mib,
         channel_id=source.channel_id,
         release=backup.release if version == backup.release_id else Release.objects.get(pk=version),
         partitions=partitions,

@@ -29,6 +29,7 @@ from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.models.operations import IS_SIDE_OPERATION
 from provisioning.policy.kinds import SIDE_KINDS, declaration_of
 from provisioning.services import drills
+from provisioning.services.notifications.growth_mails import announce_growth
 from provisioning.services.notifications.webhook_events import announce_operation
 from provisioning.services.operations import open_operation, reopen_operation
 from provisioning.services.outcomes import ReconcileResult
@@ -69,6 +70,7 @@ def write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Reco
         operation.state, operation.finished_at = OperationState.SUCCEEDED, inputs.now
     operation.save()
     announce_operation(inputs.row, operation)
+    announce_growth(inputs.row, operation)
     if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
         _roll_back(operation, operation.kind, rolled_back_fields(operation))
     if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):
@@ -148,7 +150,8 @@ def _update_step(step: OperationStep, ahead: int, result: ReconcileResult, now: 
     if ahead < 0:
         if step.state not in PASSED_STEPS or acted:
             # The clock process may have delivered a revocation before a worker came to look.
-            has_happened = acted or step.kind == StepKind.DELIVER_REVOCATION
+            # A local disk grows within one reconciliation.
+            has_happened = acted or step.kind in (StepKind.DELIVER_REVOCATION, StepKind.EXPAND_DISK)
             step.started_at = step.started_at or (now if has_happened else None)
             step.state = StepState.DONE if step.started_at else StepState.SKIPPED
             step.finished_at, step.waits_for = now, ""

@@ -406,6 +406,7 @@ def _build_cluster(entry: Orphan) -> Cluster:
             region_id=entry.region_id,
             required_labels=str(manifest.get("labels", "")).split(),
             size=size,
+            expanded_disk_mib=int(manifest.get("disk_mib", 0)),
             # A manifest does not say whether a new cell has got data since, so none may start empty.
             cells_with_data=size.cells,
             channel=Channel.objects.get(pk=manifest["channel"]),

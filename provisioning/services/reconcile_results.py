@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from django.db import transaction
+from django.db.models.functions import Now
 
 from provisioning import selectors as read
 from provisioning.conditions import (
@@ -42,9 +43,7 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     with transaction.atomic():
         write_observed(inputs, result)
         for side_operation, side_result in result.side_results.items():
-            if side_operation.kind == OperationKind.BACK_UP:
-                _write_backup(inputs, side_result)
-            write_progress(side_operation.pk, inputs, side_result)
+            _write_side_operation(side_operation, inputs, side_result)
         if inputs.desired_by_change.backup is not None:
             _write_backup(inputs, result)
         if has_caught_up:
@@ -56,6 +55,16 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
             _finish_deletion(inputs, operation)
         if operation is not None and operation.state == OperationState.SUCCEEDED:
             _handle_success(inputs, operation)
+
+
+def _write_side_operation(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> None:
+    if operation.kind == OperationKind.BACK_UP:
+        _write_backup(inputs, result)
+    written = write_progress(operation.pk, inputs, result)
+    if written and (written.kind, written.state) == (OperationKind.EXPAND_DISK, OperationState.SUCCEEDED):
+        # Billing follows this column. The next reconciliation gives the disk to the region's template for new nodes.
+        disk_mib = written.changes["disk_mib"][1]
+        Cluster.objects.filter(pk=inputs.row.pk).update(expanded_disk_mib=disk_mib, due_at=Now())
 
 
 def _has_caught_up(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:

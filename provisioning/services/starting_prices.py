@@ -24,6 +24,14 @@ _HOURLY = {
     "resilient-2-cells": 42,
     "resilient-4-cells": 84,
     "multicore-8": 88,
+    "single-8g": 48,
+    "resilient-2g": 42,
+    "resilient-plus-2g": 70,
+    "resilient-6-4g": 84,
+    "resilient-10-4g": 140,
+    "resilient-2-cells-2g": 84,
+    "resilient-4-cells-2g": 168,
+    "multicore-8-2g": 128,
     "": 28,
 }
 _PRICES = {(Meter.RUNNING_TIME, size): Tier(0, price) for size, price in _HOURLY.items()} | {

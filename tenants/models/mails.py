@@ -42,6 +42,8 @@ class MailKind(models.TextChoices):
     DEBT_NOTICE = "debt_notice"
     DEBT_SETTLED = "debt_settled"
     UNUSED_CLUSTER = "unused_cluster"
+    CLUSTER_GROWN = "cluster_grown"
+    GROWTH_BLOCKED = "growth_blocked"
 
 
 class OutgoingMail(models.Model):

@@ -46,6 +46,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/resize"): {"plan_type": "small-plus"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/expand-disk"): {"disk_gib": 2},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/upgrade"): {"release": LATER_RELEASE},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/downgrade"): {"release": PREVIOUS_RELEASE},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},

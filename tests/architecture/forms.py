@@ -30,6 +30,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/move": {"region": "other"},
     "/clusters/<uuid:cluster_id>/recover": {"region": "other"},
     "/clusters/<uuid:cluster_id>/resize": {"plan_type": "small-plus"},
+    "/clusters/<uuid:cluster_id>/expand-disk": {"disk_gib": 2},
+    "/clusters/<uuid:cluster_id>/growth": {"max_disk_gib": 2},
     "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
     "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
     "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},

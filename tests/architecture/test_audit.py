@@ -48,6 +48,8 @@ WITHOUT_EVENT = {
     "/clusters/<uuid:cluster_id>/move/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/recover/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/resize/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/expand-disk/plan": "shows a preview",
+    "/clusters/<uuid:cluster_id>/growth/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/start-on-new-engine/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/upgrade/plan": "shows a preview",
     "/clusters/<uuid:cluster_id>/downgrade/plan": "shows a preview",

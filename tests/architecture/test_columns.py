@@ -313,6 +313,8 @@ REASONS = {
     "provisioning.ClusterKeys.configured": "fingerprints of master keys",
     "provisioning.ClusterKeys.authority": "the fingerprint of a certificate authority",
     "provisioning.ClusterKeys.configured_authority": "the fingerprint of a certificate authority",
+    "provisioning.Cluster.growth_obstacles": "our own codes for why its disk or memory cannot grow",
+    "provisioning.Cluster.outgrown_sizes": "slugs of the catalogue's sizes",
     "provisioning.ClusterReading.nodes": "each node's status code, log server version, key ids, and use of resources",
     "provisioning.ClusterReading.load": "durations, counts and our own codes of bottlenecks; no process or job type",
     "provisioning.ClusterReading.logs": "lines rebuilt from the engine's event names, codes and counts; no free text",

@@ -333,6 +333,10 @@ class FakeRegion:
         self._raise("reserve", self.faults)
         return ""
 
+    def expand_disks(self, desired: DesiredCluster, awaited: Iterable[int], *, fencing_token: int) -> str:
+        self._raise("expand_disks", self.faults)
+        return ""
+
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         self._fence(desired.cluster_id, fencing_token)
 

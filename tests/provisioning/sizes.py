@@ -16,6 +16,8 @@ LARGER_SIZES = (
 # An existing installation gets these from `bootstrap`, as unavailable.
 LATER_SIZES = frozenset(
     {"single-large", "resilient-6", "resilient-10", "resilient-2-cells", "resilient-4-cells", "multicore-8"}
+    | {"single-8g", "resilient-2g", "resilient-plus-2g", "resilient-6-4g", "resilient-10-4g"}
+    | {"resilient-2-cells-2g", "resilient-4-cells-2g", "multicore-8-2g"}
 )
 
 

@@ -15,6 +15,8 @@ from flowplane_client.errors import InvalidRequest
 _STAGE = click.Choice(["dev", "test", "stage", "prod"], case_sensitive=False)
 _protected = click.option("--protected/--unprotected", "is_protected", default=None, help="Deletion protection.")
 _archive_days = click.option("--archive-days", type=int, help="Days of point-in-time recovery; 0 for off.")
+_max_disk = click.option("--max-disk-gib", type=int, help="Let each node's disk grow up to this; 0 for never.")
+_max_size = click.option("--max-size", help="Let the memory grow up to this size's; '' for never.")
 _tag = click.option("--tag", multiple=True, metavar="KEY=VALUE", help="Set a tag.")
 
 
@@ -40,7 +42,7 @@ def get(cluster: str) -> None:
     found = common.read_cluster(cluster)
     fields = (
         "name id status=phase stage region size=plan_type release upgrades tags endpoint protected=is_protected "
-        "last_backup_at delete_after current_operation"
+        "max_disk_gib max_size growth_warnings last_backup_at delete_after current_operation"
     )
     conditions = output.format_table(found["conditions"], "condition=type status message")
     output.print_result(found, [*output.format_fields(found, fields), " ", *conditions])
@@ -54,7 +56,10 @@ def get(cluster: str) -> None:
 @click.option("--release", help="Default: the channel's.")
 @click.option("--region", help="Default: the least utilized region.")
 @click.option("--from-backup", type=click.UUID, help="Start with this backup's data.")
+@click.option("--disk-gib", type=int, help="Each node's disk. Default: the size's, or the original's expanded one.")
 @_archive_days
+@_max_disk
+@_max_size
 @_protected
 @_tag
 @change_options
@@ -71,6 +76,8 @@ def create(tag: tuple[str, ...], from_backup: object, **fields: Any) -> None:
 @click.option("--backup-every-hours", type=int, help="Hours between backups; 0 for manual backups only.")
 @click.option("--backups-kept", type=int, help="How many scheduled backups to keep.")
 @_archive_days
+@_max_disk
+@_max_size
 @_protected
 @_tag
 @click.option("--remove-tag", multiple=True, metavar="KEY", help="Remove a tag.")
@@ -94,6 +101,15 @@ def change(cluster: str, tag: tuple[str, ...], remove_tag: tuple[str, ...], **fi
 def resize(cluster: str, size: str) -> None:
     """Give a cluster another size."""
     change_cluster("resize_cluster", cluster, "Resize this cluster?", body={"plan_type": size})
+
+
+@clusters.command()
+@cluster_argument
+@click.argument("gib", type=int)
+@change_options
+def expand_disk(cluster: str, gib: int) -> None:
+    """Give each node a larger disk, without a restart."""
+    change_cluster("expand_disk", cluster, "Expand this cluster's disk?", body={"disk_gib": gib})
 
 
 @clusters.command()

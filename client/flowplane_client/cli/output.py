@@ -120,6 +120,8 @@ def format_preview(preview: dict[str, Any]) -> Iterator[str]:
     if cost := preview["cost"]:
         before, after = (format_money(cost[name], cost["currency"]) for name in ("monthly_before", "monthly_after"))
         yield f"Monthly cost without tax: {before} -> {after}{', plus usage' if cost['on_top'] else ''}"
+        if (highest := cost.get("monthly_highest")) is not None:
+            yield f"Monthly cost at its ceilings: {format_money(highest, cost['currency'])}"
     if preview["interrupts_engine"]:
         yield "Downtime: clients are disconnected."
     yield preview["waits_for"]

@@ -26,6 +26,7 @@ from console.forms import (
     size_choices,
     size_label,
 )
+from console.forms.growth import CeilingsForm, DiskForm, disk_choices
 from console.views.common import (
     call_service,
     offer_sizes,
@@ -39,6 +40,7 @@ from provisioning.former.requests import delete_former_data, start_on_new_engine
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
 from provisioning.selectors.moves import list_targets, target_refusal
+from provisioning.selectors.options import sizes_with_more_memory
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -136,6 +138,7 @@ class ChoicePage(ChangePage):
     choices: Callable[[ClusterDetail], Iterable[tuple[str, str]]] = lambda _detail: ()
     empty_message: str = ""
     initial: Callable[[ClusterDetail], dict[str, Any]] = lambda _detail: {}
+    form_arguments: Callable[[ClusterDetail], dict[str, Any]] = lambda _detail: {}
     return_to: str = "console:cluster"
 
 
@@ -161,6 +164,18 @@ def _archive_days(detail: ClusterDetail) -> dict[str, Any]:
     return {"archive_days": detail.row.archive_days or policy.DEFAULT_ARCHIVE_DAYS}
 
 
+def _disk_ceilings(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
+    return [("0", "Do not grow"), *disk_choices(detail.row.disk_mib, detail.row.max_disk_gib)]
+
+
+def _size_ceilings(detail: ClusterDetail) -> dict[str, Any]:
+    return {"sizes": filter(None, [*sizes_with_more_memory(detail.row), detail.row.max_size])}
+
+
+def _current_ceilings(detail: ClusterDetail) -> dict[str, Any]:
+    return {"max_disk_gib": detail.row.max_disk_gib, "max_size": detail.row.max_size_id}
+
+
 CHOICES = {
     "resize": ChoicePage(
         "Resize", "Resize cluster",
@@ -168,6 +183,21 @@ CHOICES = {
         Change.RESIZE, services.resize_cluster,
         form=ResizeForm, choices=_sizes,
         empty_message="No other size has this cluster’s replication factor, and at least its partitions and cells.",
+    ),
+    "expand-disk": ChoicePage(
+        "Expand disk", "Expand disk",
+        "Each node gets a larger disk while it serves. The history may use a quarter of it.",
+        Change.EXPAND_DISK, services.expand_disk,
+        form=DiskForm, choices=lambda detail: disk_choices(detail.row.disk_mib),
+        empty_message="This cluster has the largest disk already.",
+    ),
+    "growth": ChoicePage(
+        "Automatic growth", "Save ceilings",
+        "The cluster gets more disk or memory before it runs short, up to these ceilings. You pay only for what it "
+        "has. Owners and admins get a mail about each growth.",
+        Change.SCHEDULE, services.update_cluster,
+        form=CeilingsForm, choices=_disk_ceilings, form_arguments=_size_ceilings, initial=_current_ceilings,
+        return_to="console:cluster_size",
     ),
     "upgrade": ChoicePage(
         "Upgrade", "Upgrade cluster",
@@ -257,7 +287,9 @@ def _load_form(
     actor.require(choice.permission)
     detail = selectors.cluster(actor, cluster_id)
     initial = {"generation": detail.row.spec_generation} | choice.initial(detail)
-    return detail, choice.form(request.POST or None, initial=initial, choices=choice.choices(detail))
+    return detail, choice.form(
+        request.POST or None, initial=initial, choices=choice.choices(detail), **choice.form_arguments(detail)
+    )
 
 
 def _preview_context(choice: ChoicePage, actor: Actor, cluster_id: UUID, form: ChoiceForm) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from flowplane_engine.node.gateway.access.token_exchange import TokenExchange
 from flowplane_engine.node.management_server import ManagementServer
 from flowplane_engine.node.monitoring.command_times import CommandTimes
 from flowplane_engine.node.monitoring.load_meter import LoadMeter
+from flowplane_engine.node.monitoring.room import NodeRoom
 from flowplane_engine.node.monitoring.status import NodeStatus
 from flowplane_engine.node.moves.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.node.moves.fence import Fence
@@ -209,7 +210,8 @@ def connect_parts(
     port = ClientPort(server, node, settings)
     freeze = FreezeKeeper(node, port, keeper, settings)
     rotation = KeyRotation(node, settings.sealing_keys, entries, keeper.child)
-    status = NodeStatus(node, versions, archiver, view, freeze, access, rotation, meter)
+    room = NodeRoom(node, resources, keeper.child)
+    status = NodeStatus(node, versions, archiver, view, freeze, access, rotation, meter, room)
     sleeper = None
     if isinstance(node, SingleNode) and cells is None and not settings.is_test:
         watched = WatchedParts(node, server, verifier, view, keeper, archiver, rotation)

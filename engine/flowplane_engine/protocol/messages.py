@@ -201,6 +201,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         has_changes: this cell's partitions have entries of the change log.
         cluster_variables: None if the view has them already.
         earlier_visits: the workers from the time before the view's start.
+        history_limit_bytes: replaces a lower `max_bytes` of the view's settings.
     """
 
     now: int
@@ -233,6 +234,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     cells: CellMap = CellMap()
     earlier_visits: list[Visit] = []
     has_changes: bool = False
+    history_limit_bytes: int = 0
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -261,6 +263,7 @@ class Stored(msgspec.Struct):
         has_monitors: None until it has read its settings.
         prepared_cells: all cells up to this one have got the first cell's settings from this view.
         is_serving: it is active, and has applied the erasures that its node awaits.
+        used_bytes: what history and events take together.
     """
 
     state: str = "starting"
@@ -281,6 +284,7 @@ class Stored(msgspec.Struct):
     has_monitors: bool | None = None
     prepared_cells: int = 1
     is_serving: bool = False
+    used_bytes: int = 0
 
 
 class Presence(msgspec.Struct, tag="Sightings"):

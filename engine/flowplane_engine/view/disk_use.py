@@ -38,18 +38,18 @@ def delete_expired(view: View) -> Iterator[None]:
     periods = view.retention.periods
     days = periods.completed_days, periods.troubled_days, periods.message_days
     yield from retention.delete_old(view.database, view.retention_time, *(it * DAY for it in days))
-    yield from compact_sums(view.database, view.retention_time, int(_SUMS_SHARE * view.settings.max_bytes))
+    yield from compact_sums(view.database, view.retention_time, int(_SUMS_SHARE * _find_limit(view)))
 
 
 def keep_within_limit(view: View) -> Iterator[None]:
     """Keep history and events within `--view-disk`. Yields between transactions."""
     database = view.database
-    max_bytes = view.settings.max_bytes
+    max_bytes = _find_limit(view)
     now = view.follower.progress.now
     losses = LossCounter(database, LossCause.SIZE_LIMIT, now)
     large = LargeTrees(database, max_bytes, losses)
     release_damaged_view(Path(view.settings.data), needs_space=False)
-    if _measure_used(view) > max_bytes:
+    if measure_used(view) > max_bytes:
         yield from large.shorten()
 
     def measure_history() -> int:
@@ -73,11 +73,11 @@ def _find_tolerated_excess(view: View, excess_bytes: int) -> Generator[None, Non
     deletable = yield from measure_deletable(view.database, excess_bytes)
     if deletable >= excess_bytes:
         return 0
-    surplus = max(deletable - view.settings.max_bytes // 2, 0)
+    surplus = max(deletable - _find_limit(view) // 2, 0)
     # Without a surplus, what the view stores during this round must not count as an excess either.
     if surplus:
         return excess_bytes - surplus
-    return excess_bytes + view.settings.max_bytes
+    return excess_bytes + _find_limit(view)
 
 
 def is_disk_short(view: View) -> bool:
@@ -96,7 +96,7 @@ def end_disk_shortage(view: View) -> Iterator[None]:
     data = Path(view.settings.data)
     missing = _WANTED_SPARE_BYTES - view.follower.progress.spare_bytes - _measure_unreleased(view)
     needed = missing - measure_damaged_view(data)
-    if missing > 0 and needed < _measure_used(view):
+    if missing > 0 and needed < measure_used(view):
         in_events = max(view.events.used_bytes - _MIN_EVENTS_BYTES, 0)
         in_history = yield from measure_deletable(view.database, needed)
         if in_history + in_events >= needed and is_disk_short(view):
@@ -115,12 +115,12 @@ def _free(view: View, needed_bytes: int, in_events: int) -> Iterator[None]:
     database = view.database
     now = view.follower.progress.now
     losses = LossCounter(database, LossCause.DISK_SHORTAGE, now)
-    target = _measure_used(view) - needed_bytes
+    target = measure_used(view) - needed_bytes
     yield from retention.delete_large_values(database, target - view.events.used_bytes, losses)
-    if _measure_used(view) > target:
-        yield from LargeTrees(database, view.settings.max_bytes, losses).shorten()
-    excess = max(_measure_used(view) - target, 0)
-    from_events = excess * in_events // _measure_used(view)
+    if measure_used(view) > target:
+        yield from LargeTrees(database, _find_limit(view), losses).shorten()
+    excess = max(measure_used(view) - target, 0)
+    from_events = excess * in_events // measure_used(view)
     yield from retention.free_space(database, target - view.events.used_bytes + from_events, now, losses)
     yield from _delete_events(view, max(target - measure_bytes(database)[0], _MIN_EVENTS_BYTES), losses)
 
@@ -131,11 +131,16 @@ def _delete_events(view: View, max_bytes: int, losses: LossCounter) -> Iterator[
     return delete_events(view.events, max_bytes, now, view.monitors.free_space, losses, kept_ms)
 
 
-def _measure_used(view: View) -> int:
+def _find_limit(view: View) -> int:
+    return max(view.settings.max_bytes, view.follower.progress.history_limit_bytes)
+
+
+def measure_used(view: View) -> int:
+    """Return what history and events take together."""
     return measure_bytes(view.database)[0] + view.events.used_bytes
 
 
 def _measure_unreleased(view: View) -> int:
     """Return the bytes that the files hold without data. While a backup reads them, deleting more frees nothing."""
     files = (file for name in ORIGINALS.values() for file in Path(view.settings.data).glob(f"{name}*"))
-    return max(sum(file.stat().st_size for file in files) - _measure_used(view), 0)
+    return max(sum(file.stat().st_size for file in files) - measure_used(view), 0)

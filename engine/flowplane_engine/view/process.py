@@ -26,7 +26,13 @@ from flowplane_engine.support.timeouts import timeout_unless
 from flowplane_engine.view.app import View
 from flowplane_engine.view.cell_parts import name_missing_cells
 from flowplane_engine.view.destinations.traces.export import find_tracing
-from flowplane_engine.view.disk_use import delete_expired, end_disk_shortage, is_disk_short, keep_within_limit
+from flowplane_engine.view.disk_use import (
+    delete_expired,
+    end_disk_shortage,
+    is_disk_short,
+    keep_within_limit,
+    measure_used,
+)
 from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
 from flowplane_engine.view.duties import find_duty
 from flowplane_engine.view.history.aggregates import store_presence
@@ -284,6 +290,7 @@ class ViewProcess:
             has_monitors=bool(view.monitors.definitions),
             prepared_cells=view.sharing.prepared_cells,
             is_serving=self._is_active.is_set(),
+            used_bytes=measure_used(view),
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:

@@ -50,7 +50,7 @@ class SizeSchema(ResponseSchema):
         source="size.cells", help_text="Nodes and partitions are divided equally among the cells."
     )
     memory_mib = serializers.IntegerField(source="size.memory_mib")
-    disk_mib = serializers.IntegerField(source="size.disk_mib")
+    disk_mib = serializers.IntegerField(help_text="The size’s disk, or more after an expansion.")
     cpu_millis = serializers.IntegerField(source="size.cpu_millis", help_text="A node’s CPU share; 1000 is one core.")
 
 
@@ -112,6 +112,20 @@ class ClusterSchema(ResponseSchema):
     )
     partitions = serializers.IntegerField(source="row.partitions")
     size = SizeSchema(source="row")
+    max_disk_gib = serializers.IntegerField(
+        source="row.max_disk_gib", help_text="Each node’s disk grows by itself up to this; 0 for never."
+    )
+    max_size = serializers.CharField(allow_blank=True, help_text="It grows by itself up to this size; empty for never.")
+    outgrown_sizes = serializers.ListField(
+        source="row.outgrown_sizes",
+        child=serializers.CharField(),
+        help_text="The sizes that it has outgrown by itself since the last requested resize.",
+    )
+    growth_warnings = serializers.ListField(
+        source="row.growth_warnings",
+        child=serializers.CharField(),
+        help_text="Why it does not get the disk or memory that it needs. Usually empty.",
+    )
     lifecycle = serializers.ChoiceField(source="row.lifecycle", choices=[item.value for item in Lifecycle])
     phase = serializers.ChoiceField(
         choices=[item.value for item in Phase], help_text="For display only. Do not branch on it."
@@ -168,6 +182,10 @@ class ClusterSchema(ResponseSchema):
     @staticmethod
     def read_delete_after(detail: ClusterDetail) -> datetime | None:
         return None if detail.row.is_deletion_paused else detail.row.delete_after
+
+    @staticmethod
+    def read_max_size(detail: ClusterDetail) -> str:
+        return detail.row.max_size_id or ""
 
     @staticmethod
     def read_endpoint(detail: ClusterDetail) -> dict[str, Any] | None:

@@ -143,6 +143,9 @@ class CostSchema(ResponseSchema):
     currency = serializers.CharField(source="prices.currency")
     monthly_before = serializers.IntegerField(source="before")
     monthly_after = serializers.IntegerField(source="after")
+    monthly_highest = serializers.IntegerField(
+        source="highest", allow_null=True, help_text="Once it has grown to its ceilings. Null if it has none."
+    )
     on_top = PriceRuleSchema(many=True, help_text="What is billed by use, in addition.")
 
 

@@ -10,6 +10,7 @@ from provisioning.domain.enums import (
     Stage,
 )
 from provisioning.domain.placement import LABEL, MAX_LABELS
+from provisioning.domain.sizing import MAX_DISK_GIB
 from provisioning.policy import DEFAULT_ARCHIVE_DAYS
 from provisioning.services.validating.validation import SCHEDULE_BOUNDS
 from tenants.api.base import StrictSerializer
@@ -46,6 +47,24 @@ def _schedule_field(name: str, help_text: str) -> serializers.IntegerField:
     return bounded(required=False, help_text=help_text)
 
 
+def _max_disk_field() -> serializers.IntegerField:
+    return serializers.IntegerField(
+        min_value=0,
+        max_value=MAX_DISK_GIB,
+        required=False,
+        help_text="Each node’s disk grows by itself up to this; 0 for never. A dry run shows the highest price.",
+    )
+
+
+def _max_size_field() -> serializers.CharField:
+    return serializers.CharField(
+        max_length=_MAX_TEXT,
+        required=False,
+        allow_blank=True,
+        help_text="When memory runs short, the cluster is resized up to this size of the same layout; empty for never.",
+    )
+
+
 class ClusterCreation(StrictSerializer):
     """A request for a new cluster.
 
@@ -73,6 +92,14 @@ class ClusterCreation(StrictSerializer):
     )
     tags = _tags_field("Your own keys and values, for filters and usage exports.")
     plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
+    disk_gib = serializers.IntegerField(
+        min_value=1,
+        max_value=MAX_DISK_GIB,
+        required=False,
+        help_text="Each node’s disk. Default: the size’s, or for a copy at least its original’s expanded disk.",
+    )
+    max_disk_gib = _max_disk_field()
+    max_size = _max_size_field()
     channel = serializers.CharField(max_length=_MAX_TEXT)
     release = serializers.CharField(max_length=_MAX_TEXT, required=False, default="", allow_blank=True)
     from_backup = serializers.UUIDField(
@@ -114,6 +141,8 @@ class ClusterChange(StrictSerializer):
     name = NameField(required=False, allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT, required=False)
     tags = _tags_field("Replaces all tags.")
+    max_disk_gib = _max_disk_field()
+    max_size = _max_size_field()
     recovers_automatically = serializers.BooleanField(
         required=False, help_text="Whether it is recovered unasked if its region is lost. That needs `archive_days`."
     )
@@ -137,6 +166,12 @@ class Resize(StrictSerializer):
     """The cluster's new size."""
 
     plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
+
+
+class DiskExpansion(StrictSerializer):
+    """The new disk of each node."""
+
+    disk_gib = serializers.IntegerField(min_value=1, max_value=MAX_DISK_GIB)
 
 
 class Upgrade(StrictSerializer):

@@ -43,6 +43,7 @@ class NodeFigures:
         is_log_server_outdated: releases before 1.8.0 do not report it, and all came with an outdated log server.
         sealing_key_ids: the keys that it encrypts with or needs; None until it has read its settings.
         history_lost_at_ms: when a fault last cost history. Only the node with the active view knows it.
+        data_bytes, history_bytes, memory_percent: its use, without rollback data and stopped instances.
     """
 
     status: NodeStatus
@@ -63,6 +64,9 @@ class NodeFigures:
     load: MeasuredLoad | None = None
     view: ViewStatus = ViewStatus.UNUSED
     history_lost_at_ms: int | None = None
+    data_bytes: int | None = None
+    history_bytes: int | None = None
+    memory_percent: int | None = None
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -86,6 +90,9 @@ def read_figures(client: NodeClient) -> NodeFigures:
             history_lost_at_ms=read_last_fault(body),
             load=_load(body.get("load")),
             led_partitions=_count_led(body),
+            data_bytes=_number(body.get("data_bytes")),
+            history_bytes=_number(body.get("history_bytes")),
+            memory_percent=_number(body.get("memory_percent")),
             **{name: _number(body.get(name)) for name in same},
         )
     except (ValueError, LookupError, TypeError):

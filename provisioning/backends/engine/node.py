@@ -159,8 +159,8 @@ _STATUS_MESSAGES = {
     NodeStatus.AWAITING_BACKUP: "The engine is waiting for the last changes from the previous region.",
     NodeStatus.STOPPING: "The engine is stopping.",
     NodeStatus.DISK_LOW: (
-        "The engine's disk is nearly full. Running instances continue, but new work is rejected until an "
-        "operator frees space."
+        "The engine's disk is nearly full. Running instances continue, but new work is rejected until you expand "
+        "the disk or an operator frees space."
     ),
     NodeStatus.DISK_FULL: (
         "The engine's disk is full. Running instances are kept. Work resumes when an operator frees space."
@@ -240,6 +240,7 @@ class NodeReport:
     unreachable_cells: tuple[int, ...] = ()
     has_monitors: bool | None = None
     data_format: int = 0
+    history_limit_mib: int | None = None
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
@@ -247,6 +248,7 @@ class NodeReport:
         node = replace(node, has_fault=self.status.is_fault, may_hold_only_copy=has_lost_records)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
         node = replace(node, revoked_below_version=self.revoked_below_version, data_format=self.data_format)
+        node = replace(node, history_limit_mib=self.history_limit_mib)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, frozen_for=self.sealed_for, is_frozen=self.is_sealed, awaits_backup=awaits_backup)
 
@@ -307,6 +309,7 @@ class Node:
                 unaudited_changes=int(body.get("unaudited_changes", 0)),
                 data_format=int(body.get("format") or 0),
                 history=read_history(body),
+                history_limit_mib=int(body["history_limit_bytes"]) // 2**20 if "history_limit_bytes" in body else None,
                 damaged_backups=read_damaged_backups(body),
                 data_loss=DataLoss.from_json(body["data_loss"]) if body.get("data_loss") else None,
                 has_monitors=None if body.get("has_monitors") is None else body["has_monitors"] is True,
@@ -352,6 +355,10 @@ class Node:
     def continue_after_loss(self) -> None:
         """See `ClusterBackend`. A node refuses if the loss has changed, which the next observation shows."""
         self._command("continue")
+
+    def set_history_limit(self, mib: int) -> None:
+        """Give the history its share of a disk that has grown."""
+        self._command(f"history-limit?megabytes={mib}")
 
     def delete_previous(self) -> None:
         """Delete the node's rollback data."""

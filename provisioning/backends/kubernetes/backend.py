@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
+from dataclasses import replace
 from datetime import timedelta
 from functools import cached_property, partial
 from typing import Any
@@ -201,6 +202,16 @@ class KubernetesBackend:
             volumes.expand(self._writer.acquire(desired, fencing_token))
         waits_for = volumes.explain_wait()
         return waits_for if grows or pod.raw else ""
+
+    def expand_disks(self, desired: DesiredCluster, awaited: Iterable[int], *, fencing_token: int) -> str:
+        """See `ClusterBackend`. The StatefulSet follows by a repair, once the cluster has this disk."""
+        workload = read_workload(self._api, desired.cluster_id)
+        rendered = self._charts.render(workload.render_input(desired), ClusterSecrets(KeyPair(b"", b""), ""))
+        volumes = VolumeGrowth(self._api, replace(desired, is_resizing=True), workload, rendered)
+        # The manifest stays as it is, because the expansion may still fail.
+        if volumes.small_claims and (fenced := fence.acquire(self._api, desired.cluster_id, fencing_token, {})):
+            volumes.expand(fenced)
+        return volumes.explain_wait_in_place(awaited)
 
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""

@@ -131,7 +131,7 @@ class Charts:
             },
             "size": {
                 "memoryMiB": desired.size.memory_mib,
-                "diskMiB": desired.size.disk_mib,
+                "diskMiB": desired.disk_mib,
                 "cpuMillis": self._cpu_request(desired),
             },
             "storage": {"retained": {"claims": len(inputs.retained_mib), "mebibytes": sum(inputs.retained_mib)}},

@@ -271,7 +271,7 @@ class Observation:
     @cached_property
     def _small_claims(self) -> dict[int, Claim]:
         claims = {node_id: Claim(claim) for node_id, claim in self._workload.node_claims.items()}
-        needed_mib = volume_mib(self._desired.size)
+        needed_mib = volume_mib(self._desired.disk_mib)
         return {
             node_id: claim
             for node_id, claim in claims.items()
@@ -283,7 +283,8 @@ class Observation:
             return ""
         size = self._desired.size
         claims = self._small_claims.items()
-        return choose_message(size, ((node_id, claim.explain_expansion(volume_mib(size))) for node_id, claim in claims))
+        needed_mib = volume_mib(self._desired.disk_mib)
+        return choose_message(size, ((node_id, claim.explain_expansion(needed_mib)) for node_id, claim in claims))
 
     @property
     def _download(self) -> Transfer:

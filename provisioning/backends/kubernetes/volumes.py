@@ -44,7 +44,7 @@ class VolumeGrowth:
         # Only a resize depends on the volumes. A cluster whose volumes are too small already must still restart.
         self._awaited: dict[int, Claim] = {}
         if desired.is_resizing or workload.grows_to(desired):
-            needed_mib = volume_mib(desired.size)
+            needed_mib = volume_mib(desired.disk_mib)
             self._awaited = {node_id: claim for node_id, claim in claims.items() if claim.is_smaller_than(needed_mib)}
 
     def expand(self, fenced: FencedNamespace) -> bool:
@@ -85,6 +85,16 @@ class VolumeGrowth:
             # The status of a claim whose request has just changed is about an earlier expansion.
             has_grown = claim.awaits_mount and not self._needs_request(claim)
             if not is_down and not has_grown:
+                messages.append((node_id, claim.explain_expansion(self._mib)))
+        return choose_message(self._desired.size, messages)
+
+    def explain_wait_in_place(self, node_ids: Iterable[int]) -> str:
+        """Return which of these nodes cannot use its larger volume yet, or "". Raises like `explain_wait`."""
+        self.explain_wait()
+        messages = []
+        for node_id in node_ids:
+            claim = Claim(self._workload.node_claims.get(node_id, {}))
+            if claim.capacity_mib < volume_mib(self._desired.disk_mib):
                 messages.append((node_id, claim.explain_expansion(self._mib)))
         return choose_message(self._desired.size, messages)
 

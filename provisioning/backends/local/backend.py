@@ -23,7 +23,13 @@ from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, load_authority
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local import capacity, fence, stopping
 from provisioning.backends.local.client import node_of
-from provisioning.backends.local.files import read_json, translate_os_errors, write_atomically, write_json
+from provisioning.backends.local.files import (
+    exclusive_lock,
+    read_json,
+    translate_os_errors,
+    write_atomically,
+    write_json,
+)
 from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.logs import read_excerpt
@@ -132,6 +138,17 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             EngineStarter(desired, cluster, self._region, self._settings, fencing_token).reserve(nodes)
+        return ""
+
+    @translate_os_errors()
+    def expand_disks(self, desired: DesiredCluster, awaited: Iterable[int], *, fencing_token: int) -> str:
+        """See `ClusterBackend`. All clusters share the machine's disk, so this only reserves more of it."""
+        self._require_region()
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            with exclusive_lock(self._settings.capacity_lock):
+                capacity.expand_disks(desired, cluster, self._region)
+            write_manifest(desired, cluster)
         return ""
 
     @translate_os_errors()

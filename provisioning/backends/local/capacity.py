@@ -45,7 +45,7 @@ def check_capacity(
     needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
     if needed_mib > held_mib:
         _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=held_mib)
-    if desired.size.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
+    if desired.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region)
     ports = complete_ports(read_ports(cluster.ports), desired, settings)
@@ -76,11 +76,25 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
         _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=own_mib)
     own_disk_mib = _disk_per_node(cluster.ports)
     nodes = {*cluster.nodes(), *map(cluster.node, desired.node_ids)}
-    if desired.size.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
+    if desired.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
         _require_disk(desired, nodes, region)
     _reserve_ports(desired, cluster, settings)
-    held = {"memory_mib": max(needed_mib, own_mib), "disk_mib": max(desired.size.disk_mib, own_disk_mib)}
+    held = {"memory_mib": max(needed_mib, own_mib), "disk_mib": max(desired.disk_mib, own_disk_mib)}
     write_json(cluster.reservation, held | {"nodes": desired.size.nodes})
+
+
+def expand_disks(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder) -> None:
+    """Raise the disk that is reserved for each of a cluster's nodes. Needs the capacity lock.
+
+    Raises:
+        NoCapacity: the machine lacks that space.
+    """
+    reserved = read_json(cluster.ports)
+    if not reserved:
+        raise RegionUnreachable("The file with this cluster's ports is missing.", internal=str(cluster.ports))
+    if desired.disk_mib > int(reserved.get("disk_mib", 0)):
+        _require_disk(desired, map(cluster.node, desired.node_ids), region)
+        write_json(cluster.ports, reserved | {"disk_mib": desired.disk_mib}, is_durable=True)
 
 
 def _reserve_ports(desired: DesiredCluster, cluster: ClusterFolder, settings: LocalSettings) -> None:
@@ -168,7 +182,7 @@ def _memory_reservations(region: RegionFolder, *, within: Path | None = None) ->
 
 
 def _require_disk(desired: DesiredCluster, nodes: Iterable[NodeFolder], region: RegionFolder) -> None:
-    unused_mib = sum(_unused_mib(desired.size.disk_mib, node.data) for node in nodes)
+    unused_mib = sum(_unused_mib(desired.disk_mib, node.data) for node in nodes)
     needed_mib = unused_mib + DISK_WATERMARK_MIB
     reserved_mib = sum(_disk_reservations(region, exclude=desired.cluster_id))
     free_mib = shutil.disk_usage(region.engines).free // BYTES_PER_MIB

@@ -13,6 +13,7 @@ from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.tls import KeyPairFiles
 from provisioning.domain.releases import Feature, supports
+from provisioning.domain.sizing import history_limit_mib
 from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster, DesiredPlacement
 
 VIEW_MEMORY_MIB = 64
@@ -41,7 +42,7 @@ def build_environment(
         # The view's memory comes out of the size. A larger reservation could keep a full region from restarting a node
         # in an upgrade. All nodes get the same limit, because all hold the same state.
         values["MEMORY_LIMIT"] = desired.size.memory_mib - VIEW_MEMORY_MIB
-        values["VIEW_DISK"] = desired.size.disk_mib // 4
+        values["VIEW_DISK"] = history_limit_mib(desired.disk_mib)
         if settings.private_networks:
             values["WEBHOOK_NETWORKS"] = ",".join(settings.private_networks)
     if supports(desired.release.version, Feature.LIMITS):

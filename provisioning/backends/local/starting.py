@@ -199,7 +199,7 @@ class EngineStarter:
         self.renew_certificate(authority)
         ensure_sealing_keys(self.desired, self.cluster, self.settings.store)
         copy_authorities(self.cluster.authorities)
-        reservation = {**ports.to_record(), "disk_mib": self.desired.size.disk_mib}
+        reservation = {**ports.to_record(), "disk_mib": self.desired.disk_mib}
         if read_json(self.cluster.ports) != reservation:
             write_json(self.cluster.ports, reservation, is_durable=True)
         if self.desired.size.nodes > 1:

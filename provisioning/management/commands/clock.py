@@ -31,7 +31,7 @@ from provisioning.reconciler.periodic import (
 )
 from provisioning.services import old_records, stale_database, store_usage
 from provisioning.services.closing import progress as closing
-from provisioning.services.cluster import automatic_restarts, schedules, sleep
+from provisioning.services.cluster import automatic_growth, automatic_restarts, schedules, sleep
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.maintenance.waves.planning import start_for_end_of_support
 from provisioning.services.moves import remains
@@ -74,6 +74,7 @@ STORES_EVERY_SECONDS = 10.0
 STORE_WORK_EVERY_SECONDS = 5.0
 SCHEDULES_EVERY_SECONDS = 30.0
 RESTARTS_EVERY_SECONDS = 20.0
+GROWTH_EVERY_SECONDS = 20.0
 SLEEP_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
 SELF_TESTS_EVERY_SECONDS = 10.0
@@ -143,6 +144,7 @@ class Command(BaseCommand):
             (TICK_SECONDS, BackgroundTask(store_sites.update_due, is_due=store_sites.has_due)),
             (ROLLUP_EVERY_SECONDS, BackgroundTask(rollup.roll_up_final_periods, is_due=_may_roll_up)),
             (RESTARTS_EVERY_SECONDS, automatic_restarts.restart_outdated),
+            (GROWTH_EVERY_SECONDS, BackgroundTask(automatic_growth.grow_due, is_due=automatic_growth.has_due)),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),

@@ -18,6 +18,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import SuspendedByOperator
 from provisioning.models import Cluster
 from provisioning.services.cluster.losses import count_lost_backups
+from provisioning.services.validating.ceilings import clean_ceilings
 from provisioning.services.validating.validation import (
     Changes,
     ChangeValidator,
@@ -57,11 +58,13 @@ def validate_update(
     *,
     recovers_automatically: bool | None = None,
     tags: Mapping[str, str] | None = None,
+    max_disk_gib: int | None = None,
+    max_size: str | None = None,
 ) -> ChangeValidator:
     """Return a validator for changing settings. None leaves a setting unchanged."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        fields: dict[str, Any] = _schedule_fields(row, schedule)
+        fields: dict[str, Any] = _schedule_fields(row, schedule) | clean_ceilings(row, max_disk_gib, max_size)
         if name is not None and (cleaned := clean_name(name)) != row.name:
             lock_organization(row.organization_id)
             require_free_name(row.organization_id, cleaned)

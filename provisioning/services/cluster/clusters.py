@@ -18,6 +18,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.former import FormerHook
 from provisioning.domain.situation import Deletion
+from provisioning.domain.sizing import CEILINGS
 from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import AlreadyDeleting
 from provisioning.models import Operation, SleepCalendar
@@ -75,6 +76,9 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
         changes["tags"] = [None, format_tags(row.tags)]
     if row.archive_days:
         changes["archive_days"] = [None, row.archive_days]
+    if row.expanded_disk_mib:
+        changes["disk_mib"] = [None, row.disk_mib]
+    changes |= {name: [None, value] for name in CEILINGS if (value := row.serializable_value(name))}
     if row.is_protected:
         changes["is_protected"] = [None, True]
     if row.data_source is not None:
@@ -100,6 +104,8 @@ def update_cluster(
     archive_days: int | None = None,
     recovers_automatically: bool | None = None,
     tags: Mapping[str, str] | None = None,
+    max_disk_gib: int | None = None,
+    max_size: str | None = None,
 ) -> Operation:
     """Change a cluster's name, stage, tags, deletion protection, backup schedule or days of point-in-time recovery.
 
@@ -118,6 +124,8 @@ def update_cluster(
         archive_days,
         recovers_automatically=recovers_automatically,
         tags=tags,
+        max_disk_gib=max_disk_gib,
+        max_size=max_size,
     )
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     operation = apply_change(actor, cluster_id, expected_generation, change, validator)

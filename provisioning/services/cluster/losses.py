@@ -72,7 +72,7 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
             )
             return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS))
         case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
-            return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(*changes["plan_type"])))
+            return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(row, *changes["plan_type"])))
         case OperationKind.REVOKE_ACCESS if limits := describe_revocation_limits(row):
             return Losses((limits,))
         case OperationKind.MOVE | OperationKind.RECOVER:
@@ -135,8 +135,29 @@ def _describe_messages(row: Cluster) -> tuple[str, ...]:
     return (warning,) if row.desired_partitions > row.message_partitions else ()
 
 
-def _describe_smaller_disk(*sizes: str) -> tuple[str, ...]:
-    old, new = (Size.objects.get(pk=slug).disk_mib for slug in sizes)
+def warn_of_room(operation: Operation) -> list[str]:
+    """Say what a change means for automatic growth, and whether a backup's cluster has expanded its disk further."""
+    row = operation.cluster
+    changes = operation.changes
+    warnings = []
+    if "max_size" in changes and row.largest_size != row.size and row.size.replication_factor == 1:
+        warnings.append("More memory needs a restart, which disconnects clients briefly and can come at any time.")
+    if "plan_type" in changes and row.max_size is not None and not row.max_size.has_layout_of(row.size):
+        warnings.append("The memory stops growing by itself, until you choose a largest size with the new layout.")
+    has_ceiling = row.max_disk_gib or row.max_size_id
+    if "release" in changes and has_ceiling and not supports(row.release_id, Feature.DISK_EXPANSION):
+        warnings.append("On this release, the cluster does not grow by itself.")
+    source = row.data_source if "data_source" in changes else None
+    if source is not None and source.cluster.expanded_disk_mib > row.disk_mib:
+        warnings.append(
+            f"The backup’s cluster has {source.cluster.expanded_disk_mib:,} MiB of disk, this one {row.disk_mib:,}. "
+            "The oldest finished instances and outside events are deleted if they do not fit into a quarter of that."
+        )
+    return warnings
+
+
+def _describe_smaller_disk(row: Cluster, *sizes: str) -> tuple[str, ...]:
+    old, new = (max(Size.objects.get(pk=slug).disk_mib, row.expanded_disk_mib) for slug in sizes)
     warning = (
         f"The disk shrinks from {old:,} to {new:,} MiB. The oldest finished instances and outside events are deleted "
         "if they no longer fit into a quarter of it."

@@ -21,6 +21,7 @@ from provisioning.policy.kinds import ROLLOUT_TIMEOUT, declaration_of
 from provisioning.services import drills, orphans
 from provisioning.services.backups import purge_backups, request_backup
 from provisioning.services.changes import apply_change
+from provisioning.services.cluster import disks
 from provisioning.services.cluster.clusters import request_deletion, resume_cluster, suspend_cluster, undo_deletion
 from provisioning.services.cluster.undo import (
     soft_delete_cluster,
@@ -79,8 +80,8 @@ def _make_due_for(operation: Operation) -> None:
 def _abandon(actor: Actor, operation: Operation) -> Operation:
     """Cancel an operation that has not changed the desired state. The clock process removes its partial results."""
     _make_due_for(operation)
-    noun = "backup" if operation.kind == OperationKind.BACK_UP else operation.kind
-    message = f"The {noun} was cancelled."
+    nouns: dict[str, str] = {OperationKind.BACK_UP: "backup", OperationKind.EXPAND_DISK: "expansion"}
+    message = f"The {nouns.get(operation.kind, operation.kind)} was cancelled."
     supersede_operations(operation.cluster, error_code="cancelled", message=message, only=Q(pk=operation.pk))
     audit.record(actor, action="operation.cancelled", target=operation)
     operation.refresh_from_db()
@@ -124,6 +125,8 @@ def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     """
     operation = _lock_operation(actor, operation_id, Control.RETRY)
     row = operation.cluster
+    if operation.state == OperationState.FAILED and operation.kind == OperationKind.EXPAND_DISK:
+        disks.check_retry(actor, operation)
     if operation.state == OperationState.FAILED and _lacks_backup(operation):
         request_backup(row, declaration_of(operation.kind).backup_first or BackupReason.MANUAL)
     _make_due_for(operation)

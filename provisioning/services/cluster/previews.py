@@ -18,12 +18,13 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.health import describe_missing
 from provisioning.domain.releases import is_managed
+from provisioning.domain.sizing import CEILINGS
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.policy.declaration import Need, Rank
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
-from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels
+from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room
 from provisioning.services.cluster.undo import (
     DRILL_UNDO_TEXT,
     describe_undo,
@@ -114,6 +115,7 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
     )
     losses = find_losses(operation, steps)
+    sets_ceiling = any(name in operation.changes for name in CEILINGS)
     can_undo = is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release)
     if can_undo and losses.backups:
         can_undo, how_to_undo = False, "You can change the settings back, but that brings back no deleted backup."
@@ -126,8 +128,10 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         expected_seconds=sum(baseline.median for baseline in baselines if baseline),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
-        cost=estimate_change(operation.cluster, load_footprint(operation.cluster_id), footprint),
-        warnings=(*lost_labels, *losses.warnings, *_warn_of_faults(operation, steps)),
+        cost=estimate_change(
+            operation.cluster, load_footprint(operation.cluster_id), footprint, sets_ceiling=sets_ceiling
+        ),
+        warnings=(*lost_labels, *losses.warnings, *warn_of_room(operation), *_warn_of_faults(operation, steps)),
         backups_deleted=losses.backups,
     )
 

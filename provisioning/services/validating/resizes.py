@@ -8,6 +8,7 @@ start once the replicas may have acknowledged anything. So going back is itself 
 from __future__ import annotations
 
 from copy import copy
+from dataclasses import replace
 from typing import Any
 
 from provisioning import forecast
@@ -51,11 +52,12 @@ def validate_resize(size_slug: str) -> ChangeValidator:
                 "create it with that size."
             )
         if layouts.growth_of(row.layout, size):
-            _require_no_less_room(row.previous_size or row.size, size)
+            _require_no_less_room(row.previous_size or row.size, size, row.expanded_disk_mib)
             _require_all_nodes_at_suspension(row)
         limits.require_capacity_to_resize(row, size)
         require_health(row, OperationKind.RESIZE, cured_nodes=_list_cured_nodes(row, size))
-        return plan_resize(row, size)
+        change = plan_resize(row, size)
+        return replace(change, fields={**change.fields, "outgrown_sizes": []})
 
     return validate
 
@@ -76,7 +78,7 @@ def _list_cured_nodes(row: Cluster, size: Size) -> list[int]:
         return list(range(row.size.nodes))
     node_ids = list(range(size.nodes, row.size.nodes))
     # More partitions could not be taken back if the node stayed down.
-    if size.has_more_room_than(row.size) and not layouts.growth_of(row.layout, size):
+    if size.has_more_room_than(row.size, row.expanded_disk_mib) and not layouts.growth_of(row.layout, size):
         node_ids += row.health.list_nodes(NodeState.FAULTY)
     return node_ids
 
@@ -89,9 +91,9 @@ def _cell_refusal(row: Cluster, size: Size) -> str:
     return SPARE_NODES if size.cells > 1 and has_spare_nodes else ""
 
 
-def _require_no_less_room(current: Size, size: Size) -> None:
+def _require_no_less_room(current: Size, size: Size, expanded_disk_mib: int) -> None:
     """Refuse nodes that the data may not fit into, which would show only when the cluster can no longer go back."""
-    if size.disk_mib < current.disk_mib or size.memory_mib < current.memory_mib:
+    if max(size.disk_mib, expanded_disk_mib) < current.disk_mib or size.memory_mib < current.memory_mib:
         raise UnsupportedChange(
             f"More partitions or replicas cannot be undone, so choose a size with at least {current.disk_mib:,} MiB of "
             f"disk and {current.memory_mib:,} MiB of memory. If the data needs less, first resize to smaller nodes.",

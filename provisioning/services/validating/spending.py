@@ -1,11 +1,13 @@
 """The one check of whether an organization may raise its costs, and the rules for which requests do that.
 
-It applies to customers' own requests, and only under the service rules. What costs nothing always passes.
+It applies to customers' own requests and to automatic growth, and only under the service rules. What costs nothing
+always passes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from copy import copy
 from dataclasses import replace
 from typing import Any
 from uuid import UUID
@@ -25,9 +27,10 @@ from billing.selectors.prices import load_current_prices
 from billing.selectors.service import find_acceptance, find_rules, is_approved
 from billing.selectors.statements import compute_statements
 from provisioning.domain.enums import OperationKind
+from provisioning.domain.sizing import CEILINGS, GROWTH_ACTOR
 from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Size
-from provisioning.selectors.costs import load_footprint, load_standing_footprints
+from provisioning.models import Cluster
+from provisioning.selectors.costs import footprint_of, highest_footprint_of, load_footprint, load_standing_footprints
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.services.organizations import lock_organization
@@ -75,7 +78,7 @@ def require_plan_conditions(organization_id: UUID, rules: ServiceRules, plan: Pl
 
 def check_creation(actor: Actor, row: Cluster) -> None:
     """Check an unsaved cluster."""
-    _check(actor, row, _footprint_of(row.size), adds_backups=bool(row.archive_days))
+    _check(actor, row, highest_footprint_of(row), adds_backups=bool(row.archive_days))
 
 
 def check_change(
@@ -85,22 +88,37 @@ def check_change(
     lifecycle = fields.get("lifecycle", row.lifecycle)
     after = None
     if changes and kind is not OperationKind.SUSPEND and ("size" in fields or "lifecycle" in fields):
-        after = _footprint_of(fields.get("size", row.size), is_running=lifecycle == Lifecycle.RUNNING)
+        disk_mib = fields.get("expanded_disk_mib", row.expanded_disk_mib)
+        after = footprint_of(fields.get("size", row.size), disk_mib, is_running=lifecycle == Lifecycle.RUNNING)
+    elif "disk_mib" in changes:
+        after = footprint_of(row.size, changes["disk_mib"][1])
+    if ceilings := {name: fields[name] for name in CEILINGS if name in fields}:
+        _check_ceilings(actor, row, ceilings)
     adds_backups = kind is OperationKind.BACK_UP or _keeps_more_backups(changes)
     if after or adds_backups:
         _check(actor, row, after, adds_backups=adds_backups)
 
 
+def _check_ceilings(actor: Actor, row: Cluster, ceilings: Mapping[str, Any]) -> None:
+    """Refuse now what the cluster would be refused when it is full. Lowering a ceiling always passes."""
+    changed = copy(row)
+    for name, value in ceilings.items():
+        setattr(changed, name, value)
+    if changed.largest_disk_mib > row.largest_disk_mib or changed.largest_size.memory_mib > row.largest_size.memory_mib:
+        _check(actor, row, highest_footprint_of(changed), before=highest_footprint_of(row))
+
+
 def check_longer_hours(actor: Actor, row: Cluster) -> None:
     """Check a locked cluster that is to sleep less."""
-    running = _footprint_of(row.size)
+    running = footprint_of(row.size, row.expanded_disk_mib)
     _check(actor, row, running, before=replace(running, is_running=False))
 
 
 def _check(
     actor: Actor, row: Cluster, after: Footprint | None, *, before: Footprint | None = None, adds_backups: bool = False
 ) -> None:
-    if actor.kind not in CUSTOMERS or (rules := find_rules()) is None:
+    is_for_customer = actor.kind in CUSTOMERS or actor.label == GROWTH_ACTOR
+    if not is_for_customer or (rules := find_rules()) is None:
         return
     # Two requests must not both fit into one allowance.
     key = lock_organization(row.organization_id).pk
@@ -136,10 +154,6 @@ def _keeps_more_backups(changes: Mapping[str, Sequence[Any]]) -> bool:
     if new_hours and not 0 < old_hours < new_hours:
         return True
     return any(changes[name][1] > changes[name][0] for name in ("archive_days", "backups_kept") if name in changes)
-
-
-def _footprint_of(size: Size, *, is_running: bool = True) -> Footprint:
-    return Footprint(size.slug, size.total_disk_mib, is_running)
 
 
 def _has_owner_with_debt(organization_id: UUID) -> bool:

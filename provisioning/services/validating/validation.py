@@ -36,7 +36,7 @@ from provisioning.policy.kinds import declaration_of
 from provisioning.policy.needs import health_refusal
 from provisioning.selectors.sleep import runs_for_last_backup
 from provisioning.services import rollouts
-from provisioning.services.validating import limits, region_choice, spending
+from provisioning.services.validating import ceilings, limits, region_choice, spending
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -72,6 +72,7 @@ ChangeValidator = Callable[[Cluster], ValidatedChange]
 # Reconciler bookkeeping, which is left out of an operation's `changes`.
 _INTERNAL_FIELDS = frozenset(
     {"previous_release", "is_rolling_out", "rollout_deadline", "start_attempts", "start_after", "cleanup_due_at"}
+    | {"growth_obstacles"}
 )
 
 # Field -> (minimum, maximum). Backups run at most hourly, and restore tests at most daily.
@@ -121,11 +122,22 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     require_managed_release(row.release, row.channel)
     region_choice.require_release(region, row.release.pk)
     require_runnable_size(row.size, row.release)
+    _set_disk_and_ceilings(row, request)
     row.archive_days = _initial_archive_days(row, archive_days)
     row.cleanup_due_at = database_now() if row.archive_days else None
     _require_quota_and_name(row)
     spending.check_creation(actor, row)
     return row
+
+
+def _set_disk_and_ceilings(row: Cluster, request: ClusterRequest) -> None:
+    """A copy gets its original's expanded disk by default, or it would delete history as soon as it starts."""
+    if request.disk_gib is not None:
+        row.expanded_disk_mib = ceilings.clean_disk(row, request.disk_gib, field="disk_gib")
+    elif row.data_source is not None:
+        row.expanded_disk_mib = row.data_source.cluster.expanded_disk_mib
+    for name, value in ceilings.clean_ceilings(row, request.max_disk_gib, request.max_size).items():
+        setattr(row, name, value)
 
 
 def _initial_archive_days(row: Cluster, requested: int | None) -> int:
@@ -260,7 +272,7 @@ def _require_quota_and_name(row: Cluster) -> None:
     counts = others.aggregate(used=Count("pk", filter=IS_MANAGED), same_name=Count("pk", filter=Q(name=row.name)))
     plan = entitlements.plan_of(row.organization_id)
     entitlements.require_below(plan.max_clusters, used=counts["used"], resource="clusters")
-    limits.require_capacity(row.organization_id, plan, row.size)
+    limits.require_capacity(row.organization_id, plan, row.size, row.expanded_disk_mib)
     if counts["same_name"]:
         raise _name_taken(row.name)
 

@@ -24,29 +24,29 @@ CODES = {
 # One column for each `Change`, in its order:
 #                     update schedule grant revoke | suspend resume resize upgrade downgrade | back_up restore
 #                   set_archive roll_back | delete undo | start_new stop_former delete_former | restart
-#                   | move recover continue, which this release is too early for: see test_moves.py, test_data_loss.py
+#                   | move recover continue expand_disk, which this release is too early for
 REFUSALS = {
-    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
-    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .  X L X",
-    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H  X L X",
-    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .  X L X",
-    "resizing":        ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
-    "upgrading":       ". . . .  B B B B B  . B B .  . C  N N N  B  B L B",
-    "upgrade failed":  ". . . .  B B B B B  . . B .  . C  N N N  B  B L B",
-    "restoring":       ". . . .  B B B B B  . B B .  . C  N N N  B  B L B",
-    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
-    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
-    "undo window":     "D D D D  D D D D D  D D D D  . .  D D D  D  D D D",
-    "deleting":        "D D D D  D D D D D  D D D D  . D  D D D  D  D D D",
-    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T  T T T",
-    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U  U U U",
-    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U  U U U",
-    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U  U U U",
-    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .  X L X",
-    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .  X L X",
-    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .  X L X",
-    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .  X L X",
-    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
+    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .  X L X X",
+    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .  X L X X",
+    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H  X L X H",
+    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .  X L X X",
+    "resizing":        ". . . .  . . . . .  . . . .  . C  N N N  .  X L X B",
+    "upgrading":       ". . . .  B B B B B  . B B .  . C  N N N  B  B L B B",
+    "upgrade failed":  ". . . .  B B B B B  . . B .  . C  N N N  B  B L B B",
+    "restoring":       ". . . .  B B B B B  . B B .  . C  N N N  B  B L B B",
+    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .  X L X X",
+    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .  X L X X",
+    "undo window":     "D D D D  D D D D D  D D D D  . .  D D D  D  D D D D",
+    "deleting":        "D D D D  D D D D D  D D D D  . D  D D D  D  D D D D",
+    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T  T T T T",
+    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U  U U U U",
+    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U  U U U U",
+    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U  U U U U",
+    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .  X L X X",
+    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .  X L X X",
+    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .  X L X X",
+    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .  X L X X",
+    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .  X L X X",
 }  # fmt: skip
 
 
@@ -57,7 +57,7 @@ def test_refusals(name):
 
 
 ALWAYS = {"update", "schedule", "grant_access", "revoke_access", "resize", "upgrade", "back_up", "restore_backup"}
-ALWAYS |= {"downgrade", "set_archive", "roll_back", "delete", "restart", "move"}
+ALWAYS |= {"downgrade", "set_archive", "roll_back", "delete", "restart", "move", "expand_disk"}
 ON_FORMER = {"update", "grant_access", "delete", "start_new_engine"}
 
 

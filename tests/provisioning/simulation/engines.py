@@ -46,6 +46,11 @@ class Node:
     uploads: dict = field(default_factory=dict)
     revoked_through: int = 0
     revoked_below_version: int = 0
+    stored_history_limit_mib: int = 0
+
+    @property
+    def history_limit_mib(self):
+        return max(self.settings.disk_mib // 4, self.stored_history_limit_mib)
 
     @property
     def release(self):
@@ -93,6 +98,7 @@ class Engine:
     logs: set = field(default_factory=set)
     needed_memory_mib: int = 0
     needed_disk_mib: int = 0
+    history_mib: int = 1
     open_partitions: int = 0
     # By timeline. Several nodes raise it by themselves once all of them serve with a later release.
     formats: dict[int, int] = field(default_factory=dict)
@@ -182,6 +188,7 @@ class Engine:
             revoked_below_version=node.revoked_below_version if is_live else None,
             data_loss=self._loss_of(node_id),
             has_monitors=False,
+            history_limit_mib=node.history_limit_mib if supports(node.release, Feature.DISK_EXPANSION) else None,
             data_format=self.formats.get(node.timeline, 0),
         )
 

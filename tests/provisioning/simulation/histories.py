@@ -12,6 +12,7 @@ from tests.provisioning.simulation.world import HOUR
 _USUAL_REQUESTS = (
     *("create", "update", "suspend", "resume", "revoke_access", "restart", "back_up", "set_archive", "delete"),
     *("resize", "shrink", "reshape", "upgrade", "upgrade", "downgrade", "restore_backup", "restore_backup", "move"),
+    "expand_disk",
 )
 _FORMER_REQUESTS = ("start_new_engine", "stop_former", "delete_former")
 _DISTURBANCES = (*["fault"] * 4, "stop", "cancel", "request", "request", "back_up", "revoke_access", "retry")

@@ -126,6 +126,8 @@ class Judge:
             assert world.outages == outages, f"{name} stopped good nodes in vain."
         if was_faultless and name not in ("cancel", "retry"):
             assert shown.state == "succeeded", f"{name} did not succeed, although nothing is wrong."
+        if name == "expand_disk":
+            assert world.outages == outages, "An expansion interrupted the cluster."
         if has_replicas and name in _WITHOUT_OUTAGE:
             assert world.outages == outages, f"{name} interrupted a cluster with replicas."
         return shown
@@ -162,6 +164,10 @@ class Judge:
         if operation.kind == "revoke_access":
             for token in self._revoked_tokens:
                 assert not any(node.accepts(*token) for node in nodes), "A revocation succeeded too soon."
+        if operation.kind == "expand_disk":
+            disk_mib = operation.changes["disk_mib"][1]
+            assert all(node.disk_mib >= disk_mib for node in nodes), "An expansion succeeded without its disk."
+            assert all(node.history_limit_mib >= disk_mib // 4 for node in nodes), "The history has its old limit."
         if operation.kind == "resize":
             assert all(node.disk_mib >= row.size.disk_mib for node in nodes), "A resize succeeded without its disk."
             assert all(node.settings.size.memory_mib == row.size.memory_mib for node in nodes), (
@@ -179,6 +185,9 @@ class Judge:
         else:
             can_help = self.has_majority and world.region.can_grow_disks
         if not names or not can_help:
+            return False
+        if "enlarge" in names and world.engine.needed_disk_mib > world.row.expanded_disk_mib > 0:
+            # No size has more disk than this cluster, and the message about a full disk names an expansion.
             return False
         for name in names:
             shown = self.send_at_rest(name)
@@ -245,7 +254,7 @@ class Judge:
     def _check_bill(self):
         world = self.world
         for span in UsageSpan.objects.filter(resource=world.cluster_id, meter="running_time", until=None):
-            billed_mib = Size.objects.get(pk=span.size).disk_mib
+            billed_mib = max(Size.objects.get(pk=span.size).disk_mib, world.row.expanded_disk_mib)
             disks_mib = [node.disk_mib for node in world.engine.serving_nodes.values()]
             assert min(disks_mib, default=billed_mib) >= billed_mib, "A disk is billed that has not arrived."
 

@@ -8,6 +8,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
+from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus, Transfer
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
@@ -110,7 +111,7 @@ class SimulatedRegion(FakeRegion):
             is_single=node.settings.size.nodes == 1,
             cells=node.settings.size.cells,
             has_desired_data=node.timeline == desired.data.timeline,
-            lacks_disk=node.disk_mib < desired.size.disk_mib,
+            lacks_disk=node.disk_mib < desired.disk_mib,
         )
         if report is None:
             return observed
@@ -157,7 +158,7 @@ class SimulatedRegion(FakeRegion):
             engine.frozen_for = desired.placement.frozen_for
         engine.work.setdefault(desired.data.timeline, set(self.backups.get(desired.data.source, ())))
         for node_id in nodes:
-            node = engine.nodes.setdefault(node_id, Node(desired, desired.size.disk_mib))
+            node = engine.nodes.setdefault(node_id, Node(desired, desired.disk_mib))
             if not node.is_running and node.fault is not NodeFault.START_REFUSED:
                 self._start_node(engine, node, desired)
         if is_refused:
@@ -171,7 +172,7 @@ class SimulatedRegion(FakeRegion):
         elif after[1] > before[1] or (is_single and after[0] > before[0]):
             node.previous = before
         if self.can_grow_disks:
-            node.disk_mib = max(node.disk_mib, desired.size.disk_mib)
+            node.disk_mib = max(node.disk_mib, desired.disk_mib)
         node.settings = desired
         node.starts += 1
         node.started_at = self.clock.seconds
@@ -179,6 +180,27 @@ class SimulatedRegion(FakeRegion):
         is_unreadable = has_left_replicas or engine.has_newer_data(node)
         node.has_crashed = node.fault is NodeFault.CRASH_LOOP or node.release == self.crashing_release or is_unreadable
         node.is_running = not node.has_crashed
+
+    def expand_disks(self, desired, awaited, *, fencing_token):
+        nodes = self._engine_of(desired, fencing_token).nodes
+        for node in nodes.values():
+            if self.can_grow_disks:
+                node.disk_mib = max(node.disk_mib, desired.disk_mib)
+        has_arrived = all(it in nodes and nodes[it].disk_mib >= desired.disk_mib for it in awaited)
+        return "" if has_arrived else "The region has not expanded the volume yet."
+
+    def read_figures(self, cluster_id, node_id, cell=1):
+        engine = self.engines[cluster_id]
+        node = engine.nodes[node_id]
+        if not node.responds:
+            return NodeFigures(NodeStatus.NO_RESPONSE)
+        return NodeFigures(
+            engine.status_of(node_id),
+            data_bytes=engine.needed_disk_mib * 2**20,
+            history_bytes=engine.history_mib * 2**20,
+            # A node rejects new work at 80 %.
+            memory_percent=80 * engine.needed_memory_mib // node.settings.size.memory_mib,
+        )
 
     def stop(self, desired, nodes, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
@@ -254,6 +276,8 @@ class _ManagementPort:
             node.revoked_through = int(query["through"][0])
             if is_live and (version := re.search(r"version-(\d+)", query["items"][0])):
                 node.revoked_below_version = int(version[1])
+        if path.startswith("history-limit"):
+            node.stored_history_limit_mib = int(query["megabytes"][0])
         body = {"items": [], "revoked_through": node.revoked_through}
         if is_live:
             body["revoked_below_version"] = node.revoked_below_version

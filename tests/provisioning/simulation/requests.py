@@ -71,6 +71,10 @@ def _resize(world, levels=0, *, changes_shape=False):
     return _call(services.resize_cluster, size=size)(world)
 
 
+def _expand_disk(world):
+    return _call(services.expand_disk, disk_gib=world.row.disk_mib // 1024 + 1)(world)
+
+
 def _change_release(world, service, steps):
     index = RELEASES.index(world.row.release_id) + steps if world.row.release_id in RELEASES else 0
     return _call(service, release=RELEASES[index % len(RELEASES)])(world)
@@ -95,6 +99,7 @@ REQUESTS = {
     OperationKind.REVOKE_ACCESS: _call(services.revoke_access),
     OperationKind.RESTART: _call(restart_cluster),
     OperationKind.RESIZE: lambda world: _resize(world, 1),
+    OperationKind.EXPAND_DISK: _expand_disk,
     OperationKind.UPGRADE: lambda world: _change_release(world, services.upgrade_cluster, 1),
     OperationKind.DOWNGRADE: lambda world: _change_release(world, services.downgrade_cluster, -1),
     OperationKind.BACK_UP: _call(services.back_up_cluster),

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.backup.archiving import Archiver
     from flowplane_engine.node.management_server import Query, Routes
     from flowplane_engine.node.monitoring.load_meter import LoadMeter
+    from flowplane_engine.node.monitoring.room import NodeRoom
     from flowplane_engine.node.moves.freeze_keeper import FreezeKeeper
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.view_host.host import ViewHost
@@ -50,9 +51,11 @@ class NodeStatus:
         access: AccessRoutes,
         rotation: KeyRotation,
         meter: LoadMeter,
+        room: NodeRoom,
     ) -> None:
         self.describe_sleep: Callable[[], dict[str, Any]] = dict
         self._meter = meter
+        self._room = room
         self._rotation = rotation
         self._freeze = freeze
         self._access = access
@@ -73,6 +76,7 @@ class NodeStatus:
             declare_route("GET", "/usage", self._get_usage, since="1.0.0"),
             declare_route("GET", "/metrics", self._get_metrics, since="1.0.0"),
             declare_route("POST", "/snapshot", self._take_snapshot, since="1.0.0"),
+            *self._room.routes,
         ]
 
     async def _get_alive(self, _: Query) -> HttpResponse:
@@ -88,8 +92,9 @@ class NodeStatus:
 
     async def _get_status(self, query: Query) -> HttpResponse:
         failures = sum(replica.partition.counts.failures for replica in self._node.replicas.values())
-        status = self.describe() | describe_use() | {"failed_commands": failures}
+        status = self.describe() | describe_use() | self._room.describe() | {"failed_commands": failures}
         if query.get("load") == "true":
+            status |= self._room.measure()
             load = self._meter.load
             status["load"] = msgspec.to_builtins({"recent": load.recent, "periods": load.periods})
         return json_response(status)

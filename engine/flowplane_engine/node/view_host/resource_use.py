@@ -106,6 +106,10 @@ class ResourceMeter:
             self._disk_due_at = now + _DISK_SECONDS
         return self._disk_bytes
 
+    def measure_data(self) -> int:
+        """Return the present size of the node's files, without the rollback data."""
+        return sum(size for kind, size in _measure_files(self._folder).items() if kind != "rollback")
+
     def forget(self) -> None:
         """Have the next call measure again, also in the other cells."""
         self._use = None

@@ -21,6 +21,7 @@ from flowplane_engine.node.server.trace_context import AUTHOR_ID
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.node.view_host.erasure_hold import ErasureHold
 from flowplane_engine.node.view_host.history_lag import HistoryLag
+from flowplane_engine.node.view_host.history_limit import HistoryLimit
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.cells import CellMap
@@ -106,6 +107,7 @@ class ViewChild:
 
     Attributes:
         stored: its last report.
+        history_bytes: what history and events took when it last ran; None before its first report.
         is_active: it is the active view. It becomes a standby again only when its process ends.
         borrowed_bytes: disk space that a checkpoint takes for a moment. The view must not delete history for it.
         is_dozing: it was stopped for lack of work, so its last report still holds.
@@ -125,6 +127,8 @@ class ViewChild:
         self.borrowed_bytes = 0
         self.is_dozing = False
         self.earlier_visits: list[Visit] = []
+        self.limit = HistoryLimit(settings.data, settings.view_disk_bytes)
+        self.history_bytes: int | None = None
         self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
         self.erasure_hold = ErasureHold(node, settings.data, has_view=settings.has_view)
@@ -352,6 +356,7 @@ class ViewChild:
         progress.events = self._services.events.head
         progress.cells = self.map_cells()
         progress.earlier_visits = self.earlier_visits
+        progress.history_limit_bytes = self.limit.max_bytes
         progress.is_idle = node.idling.is_on
         progress.is_active = self.is_active
         progress.has_current_standby = self.has_current_standby
@@ -385,6 +390,7 @@ class ViewChild:
         if progress.awaits_erasures:
             self.follow_erasures()
             self.has_news.set()
+        self.history_bytes = self.stored.used_bytes or self.history_bytes
         if progress.cluster_variables is not None:
             self._sent_variables = progress.cluster_variables
         if self.is_active and self.stored != Stored():

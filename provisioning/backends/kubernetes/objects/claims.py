@@ -8,15 +8,14 @@ from provisioning.backends.kubernetes.objects.kinds import Object
 from provisioning.backends.kubernetes.objects.pods import format_message
 from provisioning.backends.kubernetes.objects.quantities import to_mib
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import DesiredSize
 
 # Kubernetes before 1.31 says "Failed".
 _GIVEN_UP = ("ResizeInfeasible", "ResizeFailed")
 
 
-def volume_mib(size: DesiredSize) -> int:
-    """Return the volume that a node of this size needs, as the chart computes it. A region may give it more."""
-    return 2 * size.disk_mib + 512
+def volume_mib(disk_mib: int) -> int:
+    """Return the volume that a node with this disk needs, as the chart computes it. A region may give it more."""
+    return 2 * disk_mib + 512
 
 
 @dataclass(frozen=True, slots=True)

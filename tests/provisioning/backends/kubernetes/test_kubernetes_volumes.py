@@ -199,3 +199,28 @@ def test_a_cluster_whose_volume_is_too_small_already_still_upgrades_and_resumes(
 
         assert observed.available
         assert observed.node(0).lacks_disk
+
+
+def test_a_disk_is_expanded_without_a_restart(customer, cluster, namespace):
+    before = pod_uid(namespace)
+    operation = customer.request_change(services.expand_disk, cluster, disk_gib=2)
+    next(it for it in reconciliations(cluster) if any(WAITING in side.waits_for for side in it.side_results.values()))
+    assert Cluster.objects.get(pk=cluster.pk).disk_mib == 1024
+
+    report(namespace, capacity={"storage": "4608Mi"})
+    customer.run(cluster)
+    customer.run(cluster)
+
+    (template,) = namespace.get("statefulset/engine")["spec"]["volumeClaimTemplates"]
+    assert customer.view(operation).state == "succeeded"
+    assert template["spec"]["resources"]["requests"]["storage"] == "4608Mi"
+    assert pod_uid(namespace) == before
+
+
+@without_expansion
+def test_a_class_without_expansion_fails_an_expansion(customer, cluster):
+    operation = customer.request_change(services.expand_disk, cluster, disk_gib=2)
+    customer.run(cluster)
+
+    assert customer.view(operation).error_code == "resize_failed"
+    assert cluster.disk_mib == 1024

@@ -85,7 +85,8 @@ class SearchRetention:
     async def _free_space(self) -> AsyncIterator[None]:
         # The server's own figures count deleted records until it merges its files, so they would delete too much.
         sizes = await self._client.sum_bytes(self._own, "record", _RECORD_KINDS)
-        excess = sum(sizes.values()) - _SIZE_FACTOR * self._view.max_bytes
+        history_limit = max(self._view.max_bytes, self._follower.progress.history_limit_bytes)
+        excess = sum(sizes.values()) - _SIZE_FACTOR * history_limit
         for outcome, _ in _OUTCOMES:
             while excess > 0 and (found := await self._find_instances(outcome, "ended_at")):
                 sizes = await self._client.sum_bytes(_belongs_to(found), "instance", len(found))

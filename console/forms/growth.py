@@ -1,0 +1,51 @@
+"""Forms for a larger disk, and for the ceilings of automatic growth."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from django import forms
+
+from console.forms.changes import ChoiceForm
+from provisioning.domain.sizing import GROWTH_PERCENT, MAX_DISK_GIB, MIB_PER_GIB
+
+
+def disk_choices(disk_mib: int, current_gib: int = 0) -> list[tuple[str, str]]:
+    """Return the powers of two above a disk, and a current choice that the API may have made."""
+    larger = {2**power for power in range(MAX_DISK_GIB.bit_length()) if 2**power * MIB_PER_GIB > disk_mib}
+    return [(str(gib), f"{gib:,} GiB") for gib in sorted({*larger, current_gib}) if gib]
+
+
+class DiskForm(ChoiceForm):
+    """The new disk of each node."""
+
+    choice_field = "disk_gib"
+    disk_gib = forms.ChoiceField(label="Disk of each node")
+
+    def service_arguments(self) -> dict[str, Any]:
+        """Pass the choice as a number."""
+        return {"disk_gib": int(super().service_arguments()["disk_gib"])}
+
+
+class CeilingsForm(ChoiceForm):
+    """The disk and the size up to which a cluster grows by itself."""
+
+    choice_field = "max_disk_gib"
+    max_disk_gib = forms.TypedChoiceField(
+        label="Largest disk of each node",
+        coerce=int,
+        help_text=f"The disk doubles when it or the history’s share is {GROWTH_PERCENT} % full. It never shrinks.",
+    )
+    max_size = forms.ChoiceField(
+        label="Largest size",
+        required=False,
+        help_text=f"The cluster gets the next size when its memory stays {GROWTH_PERCENT} % full. Its nodes restart.",
+    )
+
+    def __init__(self, *args: Any, sizes: Iterable[Any], **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        field = self.fields["max_size"]
+        assert isinstance(field, forms.ChoiceField)
+        named = {size.slug: f"{size.name} ({size.memory_mib:,} MiB of memory)" for size in sizes}
+        field.choices = [("", "Do not grow"), *named.items()]

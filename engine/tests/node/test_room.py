@@ -1,0 +1,40 @@
+"""A node says how full it is, and takes a higher limit for its history."""
+
+import json
+
+import pytest
+from flowplane_engine.node.view_host.history_limit import HistoryLimit
+from tests.node.cluster.client import wait_until
+from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
+from tests.view.events.sending import event, send
+
+MIB = 2**20
+
+
+@pytest.mark.faults
+def test_a_running_view_gets_the_higher_limit_and_a_restart_keeps_it(tmp_path):
+    options = "--view", "yes", "--view-disk", "2", "--memory-limit", "1000"
+    with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port) as client:
+        send(client, [])
+        assert node.request("/history-limit?megabytes=-1", "POST")[0] == 400
+
+        node.request("/history-limit?megabytes=6", "POST")
+        for first in range(0, 90, 30):
+            send(client, [event(number, data="x" * 100_000) for number in range(first, first + 30)])
+
+        wait_until(lambda: node.status()["history_losses"])
+        assert client.ask("event-types")["items"][0]["count"] > 30
+        status = json.loads(node.request("/status?load=true")[1])
+        assert 3 * MIB < status["history_bytes"] < status["data_bytes"]
+        assert 0 < status["memory_percent"] < 50
+        node.kill()
+        node.start()
+        assert node.status()["history_limit_bytes"] == 6 * MIB
+
+
+@pytest.mark.parametrize("stored", [b"1", b"", b"\xff"])
+def test_the_option_replaces_a_lower_or_damaged_limit(tmp_path, stored):
+    (tmp_path / "history-limit").write_bytes(stored)
+
+    assert HistoryLimit(tmp_path, MIB).max_bytes == MIB

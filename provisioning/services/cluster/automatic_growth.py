@@ -1,0 +1,200 @@
+"""Give clusters more disk or memory before they run short, up to their ceilings (docs/adr/0060).
+
+A growth is an ordinary request, so the policy, the plan and billing judge it like a person's.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import timedelta
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import F, Q
+from django.db.models.functions import Now
+
+from billing import entitlements
+from billing.errors import ApprovalRequired, CardRequired, InArrears, LimitReached, TermsNotAccepted
+from billing.pricing.periods import Period
+from billing.selectors.budgets import list_armed_budgets
+from common.errors import ControlPlaneError
+from provisioning.domain import sizing
+from provisioning.domain.enums import OPEN_STATES, OperationKind, OperationState
+from provisioning.domain.sizing import GROWTH_ACTOR, GROWTH_PERCENT, MIB_PER_GIB, WATCH_PERCENT, Obstacle, Resource
+from provisioning.domain.spec import Lifecycle
+from provisioning.errors import OperationInProgress
+from provisioning.models import Cluster, Operation, Size
+from provisioning.models.clusters import HAS_CEILING, ClusterQuerySet
+from provisioning.policy import Change
+from provisioning.policy.sleep import needs_confirmation
+from provisioning.selectors.costs import estimate_sizes
+from provisioning.selectors.options import sizes_with_more_memory
+from provisioning.selectors.quota import measure_quota
+from provisioning.services import stale_database
+from provisioning.services.changes import apply_change
+from provisioning.services.cluster.automatic_restarts import PARALLEL_RESTARTS
+from provisioning.services.cluster.disks import expand_disk
+from provisioning.services.notifications.growth_mails import record_obstacle
+from provisioning.services.validating.resizes import validate_resize
+from provisioning.services.validating.validation import ValidatedChange
+from provisioning.sql import is_unavailable
+from tenants.actor import Actor, PrincipalKind
+from tenants.db_time import database_now
+from tenants.roles import Permission
+
+logger = logging.getLogger(__name__)
+
+# How many may be open in one region. An expansion restarts nothing, and mostly waits for the storage driver.
+_PARALLEL = {OperationKind.EXPAND_DISK: 50, OperationKind.RESIZE: PARALLEL_RESTARTS}
+# The pause after an attempt that has failed or was cancelled. A resize that fails may restart the engine twice.
+_RETRY_AFTER = {OperationKind.EXPAND_DISK: timedelta(hours=1), OperationKind.RESIZE: timedelta(hours=6)}
+_MAX_READING_AGE = timedelta(minutes=5)
+
+
+def has_due() -> bool:
+    """Return whether `grow_due` has work."""
+    return _select_due().exists()
+
+
+def grow_due() -> None:
+    """Grow the clusters whose last reading calls for it, the fullest first."""
+    cluster_ids = list(_select_due().order_by("-reading__fill_percent").values_list("pk", flat=True))
+    if not cluster_ids or stale_database.is_stale():
+        return
+    for cluster_id in cluster_ids:
+        try:
+            _grow(cluster_id)
+        except Exception as error:  # error boundary: one cluster must not keep the others from growing
+            if is_unavailable(error):
+                raise
+            logger.exception("automatic growth failed", extra={"cluster_id": cluster_id})
+
+
+def _select_due() -> ClusterQuerySet:
+    return Cluster.objects.counted().filter(
+        HAS_CEILING,
+        Q(reading__fill_percent__gte=GROWTH_PERCENT) | ~Q(growth_obstacles={}),
+        reading__read_at__gt=Now() - _MAX_READING_AGE,
+        lifecycle=Lifecycle.RUNNING,
+        pause_reason="",
+        region__maintenance_since=None,
+        region__unreachable_since=None,
+    )
+
+
+@transaction.atomic
+def _grow(cluster_id: UUID) -> None:
+    row = _select_due().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
+    if row is None:
+        return
+    nodes = row.reading.nodes
+    disk_percent = sizing.measure_disk_percent(nodes, row.disk_mib)
+    if row.max_disk_gib and disk_percent >= GROWTH_PERCENT:
+        _attempt(row, Resource.DISK, OperationKind.EXPAND_DISK, lambda: _request_disk(row, disk_percent))
+    elif disk_percent < WATCH_PERCENT and any(node.get("history_bytes") for node in nodes):
+        record_obstacle(row, Resource.DISK, None)
+    if row.max_size_id and any(node.get("lasting_memory_percent", 0) >= GROWTH_PERCENT for node in nodes):
+        # A resize would supersede an open operation, and a reading from before a resize says nothing any more.
+        is_newer_resize = Q(kind=OperationKind.RESIZE, finished_at__gt=row.reading.read_at)
+        if not row.operations.filter(Q(state__in=OPEN_STATES) | is_newer_resize).exists():
+            _attempt(row, Resource.MEMORY, OperationKind.RESIZE, lambda: _request_memory(row))
+    elif 0 < sizing.measure_memory_percent(nodes) < WATCH_PERCENT:
+        record_obstacle(row, Resource.MEMORY, None)
+
+
+def _attempt(row: Cluster, resource: Resource, kind: OperationKind, request: Callable[[], Obstacle | None]) -> None:
+    """Make a request if its turn has come, and record what prevents it. Only a success clears an obstacle."""
+    in_region = Operation.objects.filter(kind=kind, state__in=OPEN_STATES, cluster__region=row.region_id)
+    if in_region.filter(cluster=row).exists() or in_region.filter(actor_label=GROWTH_ACTOR).count() >= _PARALLEL[kind]:
+        return
+    obstacle = Obstacle.FAILURE if _has_failed_lately(row, kind) else _try(row, request)
+    if obstacle is not None:
+        record_obstacle(row, resource, obstacle)
+
+
+def _has_failed_lately(row: Cluster, kind: OperationKind) -> bool:
+    recent = row.operations.filter(kind=kind, finished_at__gt=Now() - _RETRY_AFTER[kind])
+    if kind is OperationKind.RESIZE:
+        # A person cancels a resize by another one, which says nothing about the next attempt.
+        recent = recent.filter(actor_label=GROWTH_ACTOR)
+    else:
+        recent = recent.filter(Q(actor_label=GROWTH_ACTOR) | Q(state=OperationState.SUCCEEDED))
+        recent = recent.exclude(error_code="superseded")
+    last = recent.order_by("finished_at").last()
+    return last is not None and last.state != OperationState.SUCCEEDED
+
+
+def _try(row: Cluster, request: Callable[[], Obstacle | None]) -> Obstacle | None:
+    if _is_over_budget(row):
+        return Obstacle.BUDGET
+    try:
+        return request()
+    except LimitReached:
+        return Obstacle.PLAN
+    except (InArrears, ApprovalRequired, CardRequired, TermsNotAccepted):
+        return Obstacle.PAYMENT
+    except ControlPlaneError as error:
+        is_brief = isinstance(error, OperationInProgress) and row.operations.filter(state__in=OPEN_STATES).exists()
+        return None if is_brief else Obstacle.HEALTH
+
+
+def _is_over_budget(row: Cluster) -> bool:
+    """A budget holds back only the clusters that it may also suspend."""
+    if needs_confirmation(row.stage, is_protected=row.is_protected):
+        return False
+    budgets = list_armed_budgets().filter(organization=row.organization_id, spent__gte=F("amount"))
+    return budgets.filter(evaluated_at__gte=Period.at(database_now()).since).exists()
+
+
+def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
+    disk_gib = sizing.choose_disk_gib(row.disk_mib, percent, row.max_disk_gib)
+    if disk_gib * MIB_PER_GIB <= row.disk_mib:
+        return Obstacle.CEILING
+    quota = measure_quota(row.organization_id, entitlements.plan_of(row.organization_id)).disk
+    if quota.limit_mib is not None:
+        # A smaller step is better than none.
+        fitting_mib = row.disk_mib + (quota.limit_mib - quota.used_mib) // row.size.nodes
+        disk_gib = min(disk_gib, fitting_mib // MIB_PER_GIB)
+    if disk_gib * MIB_PER_GIB <= row.disk_mib:
+        return Obstacle.PLAN
+    expand_disk(actor=_actor_for(row), cluster_id=row.pk, disk_gib=disk_gib)
+    return None
+
+
+def _request_memory(row: Cluster) -> Obstacle | None:
+    size = _choose_size(row)
+    if size is None:
+        return Obstacle.CEILING
+    apply_change(_actor_for(row), row.pk, None, Change.RESIZE, lambda locked: _validate_growth(locked, size))
+    return None
+
+
+def _choose_size(row: Cluster) -> Size | None:
+    """Return the cheapest size with more memory that exceeds the ceilings in nothing, including their price."""
+    largest = row.largest_size
+    sizes = [
+        size
+        for size in sizes_with_more_memory(row)
+        if size.memory_mib <= largest.memory_mib and size.disk_mib <= row.largest_disk_mib
+    ]
+    if not sizes:
+        return None
+    prices = estimate_sizes(row, [*sizes, largest])
+    cheapest = min(sizes, key=prices.__getitem__)
+    return cheapest if prices[cheapest] <= prices[largest] else None
+
+
+def _validate_growth(row: Cluster, size: Size) -> ValidatedChange:
+    """Validate a resize that keeps the cluster's disk, even if the new size has a smaller one."""
+    if size.disk_mib < row.disk_mib:
+        row.expanded_disk_mib = row.disk_mib
+    change = validate_resize(size.slug)(row)
+    kept = {"expanded_disk_mib": row.expanded_disk_mib, "outgrown_sizes": sorted({*row.outgrown_sizes, row.size_id})}
+    return replace(change, fields={**change.fields, **kept})
+
+
+def _actor_for(row: Cluster) -> Actor:
+    permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
+    return Actor(PrincipalKind.SYSTEM, "", GROWTH_ACTOR, row.organization_id, permissions)

@@ -1,0 +1,52 @@
+"""Expand a cluster's disks. The operation holds the target, and the cluster gets it only once the space is there."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.db import transaction
+
+from provisioning.domain.enums import OPEN_STATES, OperationKind, StepKind
+from provisioning.domain.sizing import MIB_PER_GIB
+from provisioning.errors import OperationInProgress
+from provisioning.models import Cluster, Operation
+from provisioning.policy import Change
+from provisioning.services.changes import lock_for_change, save_change
+from provisioning.services.validating import limits, spending
+from provisioning.services.validating.ceilings import clean_disk
+from provisioning.services.validating.validation import ValidatedChange
+from tenants.actor import Actor
+
+
+@transaction.atomic
+def expand_disk(*, actor: Actor, cluster_id: UUID, disk_gib: int, expected_generation: int | None = None) -> Operation:
+    """Give each node a larger disk, without a restart. A repeated request returns the expansion in progress.
+
+    Raises:
+        InvalidSpec: the disk would shrink.
+        LimitReached: the plan has no room for it.
+    """
+    row, _ = lock_for_change(actor, cluster_id, expected_generation, Change.EXPAND_DISK)
+    if current := row.operations.filter(kind=OperationKind.EXPAND_DISK, state__in=OPEN_STATES).first():
+        if current.changes["disk_mib"][1] == disk_gib * MIB_PER_GIB:
+            return current
+        raise OperationInProgress("The disk is being expanded already. Wait for that to finish, or cancel it.")
+    return save_change(actor, row, _validate(actor, row, disk_gib))
+
+
+def check_retry(actor: Actor, operation: Operation) -> None:
+    """Admit a failed expansion again. It has held no room in the plan since it failed."""
+    row, _ = lock_for_change(actor, operation.cluster_id, None, Change.EXPAND_DISK)
+    _validate(actor, row, operation.changes["disk_mib"][1] // MIB_PER_GIB)
+
+
+def _validate(actor: Actor, row: Cluster, disk_gib: int) -> ValidatedChange:
+    disk_mib = clean_disk(row, disk_gib, field="disk_gib")
+    if disk_mib == row.disk_mib:
+        return ValidatedChange(OperationKind.UPDATE, {}, {}, steps=())
+    if row.previous_size_id is not None or not row.requires_data:
+        raise OperationInProgress("The disk can be expanded once the cluster has run with its current size.")
+    limits.require_capacity_to_resize(row, row.size, disk_mib)
+    changes = {"disk_mib": [row.disk_mib, disk_mib]}
+    spending.check_change(actor, row, OperationKind.EXPAND_DISK, {}, changes)
+    return ValidatedChange(OperationKind.EXPAND_DISK, {}, changes, (StepKind.EXPAND_DISK,))

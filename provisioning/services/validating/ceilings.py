@@ -1,0 +1,50 @@
+"""Validate a cluster's own disk, and the ceilings up to which it grows by itself."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from provisioning import policy
+from provisioning.domain.sizing import MAX_DISK_GIB, MIB_PER_GIB, Resource
+from provisioning.errors import InvalidSpec
+from provisioning.models import Cluster, Size
+from provisioning.policy.rules import expansion_refusal
+from provisioning.selectors.options import sizes_with_more_memory
+
+
+def clean_disk(row: Cluster, gib: int, *, field: str) -> int:
+    """Return a disk in MiB. It must be at least what the cluster has."""
+    if gib * MIB_PER_GIB < row.disk_mib:
+        message = f"Each node has {row.disk_mib / MIB_PER_GIB:g} GiB of disk already. Choose at least as much."
+        raise InvalidSpec(message, field=field)
+    if gib > MAX_DISK_GIB:
+        raise InvalidSpec(f"A node’s disk can be expanded to at most {MAX_DISK_GIB:,} GiB.", field=field)
+    return gib * MIB_PER_GIB
+
+
+def clean_ceilings(row: Cluster, max_disk_gib: int | None, max_size: str | None) -> dict[str, Any]:
+    """Return the fields that change. None leaves a ceiling as it is, and 0 or "" removes it."""
+    fields: dict[str, Any] = {}
+    obstacles = dict(row.growth_obstacles)
+    if max_disk_gib is not None and max_disk_gib != row.max_disk_gib:
+        if max_disk_gib:
+            clean_disk(row, max_disk_gib, field="max_disk_gib")
+        fields["max_disk_gib"] = max_disk_gib
+        obstacles.pop(Resource.DISK, None)
+    if max_size is not None and max_size != (row.max_size_id or ""):
+        fields["max_size"] = _get_max_size(row, max_size) if max_size else None
+        obstacles.pop(Resource.MEMORY, None)
+    if any(fields.values()):
+        policy.enforce(expansion_refusal(row.release_id))
+    return fields | {"growth_obstacles": obstacles} if fields else {}
+
+
+def _get_max_size(row: Cluster, slug: str) -> Size:
+    sizes = {size.slug: size for size in (row.size, *sizes_with_more_memory(row))}
+    if slug not in sizes:
+        raise InvalidSpec(
+            "A cluster grows by itself only to a size with more memory, and with the same nodes, partitions and cells. "
+            f"Choose one of: {', '.join(sizes)}.",
+            field="max_size",
+        )
+    return sizes[slug]

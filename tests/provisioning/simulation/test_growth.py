@@ -1,0 +1,210 @@
+"""Disks are expanded, and clusters grow by themselves, in simulated time."""
+
+import pytest
+
+from billing.models import LimitException, UsageSpan
+from provisioning import services
+from provisioning.domain.catalogue import SIZES
+from provisioning.models import Cluster, Size
+from provisioning.monitoring import readings
+from provisioning.services.cluster import automatic_growth
+from tenants.models import OutgoingMail
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.simulation import faults
+from tests.provisioning.simulation.engines import NodeFault
+from tests.provisioning.simulation.histories import start_cluster
+from tests.provisioning.simulation.judge import Judge
+
+
+@pytest.fixture
+def built_in_sizes(world):
+    """Hide the simulation's own sizes, which differ by only a few MiB."""
+    Size.objects.exclude(pk__in=[size.slug for size in SIZES]).update(is_offered=False)
+    yield
+    Size.objects.update(is_offered=True)
+
+
+def start(world, size="micro", **ceilings):
+    request = cluster_request(region="north", size=size, **ceilings)
+    operation = services.create_cluster(actor=world.actor, request=request)
+    world.cluster_id = operation.cluster_id
+    world.finish(operation)
+    return Judge(world)
+
+
+def watch(world, rounds=3, seconds=80):
+    """Let the clock process read the figures and act on them."""
+    for _ in range(rounds):
+        readings.read_due()
+        automatic_growth.grow_due()
+        world.run(seconds)
+
+
+def list_mails(world):
+    mails = OutgoingMail.objects.filter(address=world.actor.label).order_by("created_at")
+    return list(mails.values_list("kind", flat=True))
+
+
+def read_billed_mib(world):
+    return UsageSpan.objects.get(resource=world.cluster_id, meter="storage", until=None).level
+
+
+@pytest.mark.parametrize(("history_share", "steps"), [(0.25, 3), (1, 5)])
+def test_a_load_that_fills_the_disk_in_an_hour_reaches_four_times_that(world, history_share, steps):
+    start(world, max_disk_gib=32)
+    engine = world.engine
+    node = engine.nodes[0]
+
+    for minutes in range(4, 241, 4):
+        engine.needed_disk_mib = 1024 * minutes // 60
+        engine.history_mib = int(history_share * engine.needed_disk_mib)
+        assert not engine.is_short
+        assert engine.history_mib <= node.history_limit_mib
+        watch(world, 1, 240)
+
+    assert node.starts == 1
+    assert read_billed_mib(world) == 1024 * 2**steps
+    assert list_mails(world) == ["cluster_grown"] * steps
+
+
+def test_without_ceilings_nothing_grows(world):
+    start(world)
+    world.engine.needed_disk_mib = world.engine.needed_memory_mib = 1000
+
+    watch(world)
+
+    assert world.row.operations.count() == 1
+    assert list_mails(world) == []
+
+
+def test_a_reached_ceiling_is_mailed_once_and_can_be_raised(world):
+    start(world, max_disk_gib=3)
+    world.engine.needed_disk_mib = 2500
+    watch(world, 5)
+    assert (world.row.disk_mib, world.row.growth_obstacles) == (3072, {"disk": "ceiling"})
+
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, max_disk_gib=64)
+    watch(world)
+
+    assert (world.row.disk_mib, world.row.growth_obstacles) == (6144, {})
+    assert list_mails(world) == ["cluster_grown", "growth_blocked", "cluster_grown"]
+
+
+def test_the_disk_grows_as_far_as_the_plan_allows(world):
+    start(world, "resilient", max_disk_gib=64)
+    LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=10_000)
+    world.engine.needed_disk_mib = 2500
+
+    watch(world)
+
+    assert read_billed_mib(world) == 3 * 3072
+    assert world.row.growth_obstacles == {"disk": "plan"}
+
+
+def test_a_disk_that_never_arrives_is_not_billed_and_is_tried_again_later(world):
+    start(world, max_disk_gib=4)
+    world.region.can_grow_disks = False
+    world.engine.needed_disk_mib = 800
+    watch(world, 4, 1000)
+    assert (read_billed_mib(world), world.row.operations.filter(state="failed").count()) == (1024, 1)
+
+    world.region.can_grow_disks = True
+    watch(world, 2, 1000)
+
+    assert (read_billed_mib(world), world.row.growth_obstacles) == (2048, {})
+    assert list_mails(world) == ["growth_blocked", "cluster_grown"]
+
+
+def test_a_node_that_has_missed_an_expansion_is_told_when_it_is_back(world):
+    judge = start_cluster(world, "three")
+    faults.cause(world, NodeFault.LOST_MACHINE)
+    assert judge.send_at_rest("expand_disk").state == "succeeded"
+
+    world.engine.nodes[0].fault = None
+    world.run(5)
+
+    assert world.engine.nodes[0].history_limit_mib == 512
+
+
+@pytest.mark.parametrize("name", ["create", "move", "shrink", "reshape"])
+def test_copies_moves_and_resizes_keep_the_disk(world, name):
+    judge = start_cluster(world, "one")
+    judge.send_at_rest("expand_disk")
+
+    row = Cluster.objects.get(pk=judge.send_at_rest(name).cluster_id)
+
+    nodes = world.regions[row.region_id].engines[row.pk].nodes.values()
+    assert {node.settings.disk_mib for node in nodes} == {2048}
+
+
+def test_a_peak_of_memory_changes_nothing(world):
+    start(world, max_size="small-plus")
+    world.engine.needed_memory_mib = 380
+    watch(world, 1)
+
+    world.engine.needed_memory_mib = 100
+    watch(world)
+
+    assert world.row.size_id == "micro"
+
+
+def test_memory_grows_step_by_step_up_to_its_ceiling(world, built_in_sizes):
+    start(world, max_size="small-plus")
+    world.engine.needed_memory_mib = 350
+    watch(world, 5)
+    assert world.row.size_id == "small"
+
+    world.engine.needed_memory_mib = 1000
+    watch(world, 6)
+
+    assert (world.row.size_id, world.row.outgrown_sizes) == ("small-plus", ["micro", "small"])
+    assert list_mails(world) == ["cluster_grown", "cluster_grown", "growth_blocked"]
+
+
+def test_a_size_with_a_disk_beyond_the_ceilings_is_left_out(world):
+    start(world, "small-plus", max_size="single-4g")
+    world.engine.needed_memory_mib = 1000
+
+    watch(world)
+
+    assert (world.row.size_id, world.row.disk_mib) == ("single-4g", 8192)
+
+
+def test_more_memory_keeps_a_larger_disk(world):
+    start(world, "single-large", max_size="single-4g")
+    world.engine.needed_memory_mib = 2000
+
+    watch(world)
+
+    assert (world.row.size_id, world.engine.nodes[0].history_limit_mib) == ("single-4g", 5120)
+
+
+def test_a_cluster_with_cells_gets_more_of_both_without_an_outage(world, built_in_sizes):
+    start(world, "resilient-2-cells", max_size="resilient-2-cells-2g", max_disk_gib=8)
+    world.engine.needed_memory_mib = 600
+    world.engine.needed_disk_mib = 800
+
+    watch(world)
+
+    assert {(it.settings.size.memory_mib, it.disk_mib) for it in world.engine.nodes.values()} == {(2048, 2048)}
+    assert world.outages == 0
+
+
+def test_growth_supersedes_no_operation(world):
+    judge = start(world, max_size="small")
+    world.engine.needed_memory_mib = 380
+    watch(world, 1)
+
+    backup = judge.send("back_up")
+    watch(world)
+
+    assert world.finish(backup).state == "succeeded"
+    assert world.row.size_id == "small"
+
+
+def test_each_built_in_layout_has_a_size_with_more_memory():
+    memories = {}
+    for size in SIZES:
+        memories.setdefault((size.nodes, size.partitions, size.cells), set()).add(size.memory_mib)
+
+    assert min(map(len, memories.values())) > 1
