@@ -14,7 +14,8 @@ from console.forms.headers import SecretLines
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage
 from console.workflows.probes import redirect_with_probe
-from provisioning.workflows.contract import max_length
+from provisioning.domain.releases import is_at_least
+from provisioning.workflows.contract import max_length, members_of
 
 _LISTS = {"webhook": "alerts", "export": "exports", "source": "sources", "sender_key": "sender_keys"}
 _WORDS = {"webhook": "channel", "sender_key": "sender key"}
@@ -41,9 +42,11 @@ class SettingForm(forms.Form):
 
     Attributes:
         removable: the labels of the fields whose stored value may be removed, if the form has them.
+        requests: the objects of the view's contract whose later members `fit_release` removes.
     """
 
     removable: ClassVar[dict[str, str]] = {"ca_certificate": "CA certificate", "headers": "Headers"}
+    requests: ClassVar[tuple[str, ...]] = ()
 
     @classmethod
     def read_initial(cls, setting: Json) -> Json:
@@ -64,6 +67,13 @@ class SettingForm(forms.Form):
                 label="Remove what is stored", choices=choices, required=False, widget=forms.CheckboxSelectMultiple
             )
         return form
+
+    def fit_release(self, release: str) -> None:
+        """Remove the fields that this engine release lacks."""
+        for request in self.requests:
+            for name, member in members_of(request).items():
+                if "since" in member and not is_at_least(release, member["since"]):
+                    self.fields.pop(name, None)
 
     def list_cleared(self) -> list[str]:
         """Return the labels of the secrets that were typed, and that a refused form does not send back."""
@@ -99,6 +109,7 @@ def explain(error: ControlPlaneError) -> str:
 def edit(page: ViewPage, noun: str, setting: Json, form_class: type[SettingForm], address: str) -> HttpResponse:
     """Show or save a setting's form."""
     form = form_class.for_editing(page.request.POST if page.request.method == "POST" else None, setting)
+    form.fit_release(page.cluster.situation.release)
     context = _describe(page, noun, setting, address)
     if form.is_valid():
         try:

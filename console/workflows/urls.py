@@ -7,7 +7,7 @@ from django.urls import path
 from console.views import finder
 from console.workflows import change_log, controls, counts, erasures, load, model_forms, overview, summaries, uploads
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
-from console.workflows.integrations import alerts, connectors, exports, sender_keys, sources
+from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
 from console.workflows.manual_actions import publishing, sample_shop, starts, timer_releases, waiting_steps
 from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
 from console.workflows.performance import pages as performance
@@ -60,6 +60,8 @@ urlpatterns = [
     path(f"{_VIEW}/sources/<slug:source_id>/edit", sources.source_edit, name="view_source_edit"),
     path(f"{_VIEW}/sources/<slug:source_id>/pause", sources.source_pause, name="view_source_pause"),
     path(f"{_VIEW}/sources/<slug:source_id>/delete", sources.source_delete, name="view_source_delete"),
+    path(f"{_VIEW}/sources/<slug:source_id>/rewind", source_rewinds.rewind, name="view_source_rewind"),
+    path(f"{_VIEW}/sources/<slug:source_id>/dismiss", source_rewinds.dismiss, name="view_source_dismiss"),
     path(f"{_VIEW}/sender-keys", sender_keys.key_list, name="view_sender_keys"),
     path(f"{_VIEW}/sender-keys/new", sender_keys.key_form, name="view_sender_key_new"),
     path(f"{_VIEW}/sender-keys/<slug:sender_key_id>/edit", sender_keys.key_form, name="view_sender_key_edit"),

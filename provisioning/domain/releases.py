@@ -64,6 +64,7 @@ class Feature(Enum):
     LIVE_REVOCATION = auto()  # it ends all tokens without a restart, and learns of revocations from its majority
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
     CHANGE_LOG = auto()  # it logs deployments and changes of settings, and knows where files come from
+    SOURCE_REWINDS = auto()  # a Kafka source can go back to a time, or to the offsets of a restored backup
     LOAD_FIGURES = auto()  # its nodes measure their load, and name their bottleneck
     RESTORE_LOSSES = auto()  # a restore counts all history and events that it could not bring back
     SEALING_KEY_FILE = auto()  # it reads new sealing keys while it runs, and reports which it needs
@@ -158,6 +159,7 @@ TABLE = (
             Feature.ACTIVITY,
             Feature.CHANGE_LOG,
             Feature.DISK_EXPANSION,
+            Feature.SOURCE_REWINDS,
             Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
             Feature.TASK_QUEUES,

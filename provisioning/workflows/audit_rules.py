@@ -118,6 +118,10 @@ RULES = {
     ),
     "create_source": Rule("cluster.source_created", "Added a Kafka source", of_response=_id_of("source")),
     "change_source": Rule("cluster.source_changed", "Changed a Kafka source", _id_of("source")),
+    "rewind_source": Rule("cluster.source_rewound", "Let a Kafka source read records again", _id_of("source")),
+    "dismiss_missed_records": Rule(
+        "cluster.source_records_dismissed", "Dismissed the Kafka records that a restore took back", _id_of("source")
+    ),
     "delete_source": Rule("cluster.source_deleted", "Removed a Kafka source", _id_of("source")),
     "create_sender_key": Rule("cluster.sender_key_created", "Created a sender key", of_response=_id_of("sender_key")),
     "change_sender_key": Rule("cluster.sender_key_changed", "Changed a sender key", _id_of("sender_key")),

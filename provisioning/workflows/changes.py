@@ -74,6 +74,8 @@ def change(
     if operation in (
         "create_export",
         "create_source",
+        "change_export",
+        "change_source",
         "store_connector_secret",
         "store_draft",
         "store_cluster_variable",

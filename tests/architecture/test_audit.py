@@ -58,12 +58,17 @@ WITHOUT_EVENT = {
 THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
+# These need a Kafka: see tests/console/workflows/test_source_rewinds.py.
+REWINDING = (
+    "/api/v1/clusters/<uuid:cluster_id>/view/sources/<str:source_id>/rewind",
+    "/clusters/<uuid:cluster_id>/view/sources/<slug:source_id>/rewind",
+)
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
 
 
 def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
-    exempt = (*WITHOUT_EVENT, *ACCEPTING, *VERIFYING, *PAYING)
+    exempt = (*WITHOUT_EVENT, *ACCEPTING, *VERIFYING, *PAYING, *REWINDING)
     routes = [route for route in all_routes(prefix) if route.pattern not in (*exempt, MANUAL_ROUTE)]
     # The route that needs a finished erasure is first, because the view rests for long after an earlier erasure.
     return [

@@ -471,6 +471,11 @@ class ViewRequests:
             assert topic in self._customer.page(self._address("sources"))
             source = f"sources/{first['id']}"
             self._change(source, body, source, topics=topic, name=topic, tls="on", time_to_live_seconds=60, **kafka)
+            self.expect(400, "PATCH", source, {"message": {"condition": f'"{topic}'}})
+            self.expect(200, "PATCH", source, {"message": {"condition": f'key = "{topic}"'}})
+            self.expect(409, "POST", f"{source}/rewind", {"to_backup": True, "preview_id": topic})
+            assert topic in self._customer.page(self._address(f"{source}/rewind"))
+            self.expect(204, "DELETE", f"{source}/missed-records")
             self.expect(204, "DELETE", source)
             assert self.submit(f"sources/{second['id']}/delete")
         self.expect(404, "DELETE", "sources/{source_credentials}")

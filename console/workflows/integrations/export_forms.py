@@ -15,8 +15,7 @@ from console.forms.headers import HeadersField
 from console.workflows.editing import SettingForm, url_field
 from console.workflows.integrations.kafka import KafkaForm
 from console.workflows.page import Json
-from provisioning.domain.releases import is_at_least
-from provisioning.workflows.contract import max_length, members_of
+from provisioning.workflows.contract import max_length
 from tenants.typed_numbers import is_misread, refuse_misread_fraction
 
 # Browsers would otherwise fill in the member's own password.
@@ -62,6 +61,16 @@ def _list_headers(export: Json) -> Iterator[Setting]:
         yield Setting("Headers", ", ".join(names), is_code=True)
 
 
+def _include_business_key() -> forms.BooleanField:
+    help_text = "The business id, or the variable that you have chosen for a process. It may name a person."
+    return forms.BooleanField(label="Include business keys", required=False, help_text=help_text)
+
+
+def _list_context(export: Json) -> Iterator[Setting]:
+    return (Setting(label, "Included") for name, label in _CONTEXT.items() if export.get(name))
+
+
+_CONTEXT = {"includes_business_key": "Business keys", "includes_trace_context": "Trace context"}
 FORMS: dict[str, type[ExportForm]] = {}
 
 
@@ -105,13 +114,14 @@ class ExportForm(SettingForm):
         """Yield what the list shows of an export besides its address and progress."""
         yield Setting("Variables", "Included" if export["includes_variables"] else "Left out")
 
-    def fit_release(self, release: str) -> None:
-        """Remove the fields that this engine release lacks."""
-
     def as_request(self) -> Json:
         """Return the body for the view."""
         destination = dict(self.cleaned_data)
         options = {name: destination.pop(name) for name in self.options}
+        # These are sent only if they are used, because a node of an earlier release may still answer.
+        for name in _CONTEXT.keys() & destination.keys():
+            if destination.pop(name) or name in self.changed_data:
+                options[name] = self.cleaned_data[name]
         return {"kind": self.kind, "destination": destination, **options}
 
 
@@ -194,6 +204,7 @@ class SearchForm(ExportForm):
 class _EventsForm(ExportForm):
     kind, options = "events", ("types", "processes", "includes_history", "includes_variables")
     unit, is_single, rejected_label = "event", False, "Shortened"
+    requests: ClassVar[tuple[str, ...]] = ("EventsExport",)
 
     types = forms.MultipleChoiceField(
         label="Only these events",
@@ -211,10 +222,14 @@ class _EventsForm(ExportForm):
         required=False,
         help_text="Everyone who can read these events then sees the variables.",
     )
+    includes_business_key = _include_business_key()
+    includes_trace_context = forms.BooleanField(
+        label="Include trace context", required=False, help_text="Receivers can then join each instance’s trace."
+    )
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self.order_fields([name for name in self.fields if name not in self.options])
+        self.order_fields([name for name in self.fields if name not in (*self.options, *_CONTEXT)])
 
     @classmethod
     def read_initial(cls, setting: Json) -> Json:
@@ -230,6 +245,7 @@ class _EventsForm(ExportForm):
             events = format_html('{} in <span class="mono">{}</span>', events, ", ".join(export["processes"]))
         yield Setting("Events", events, is_wide=bool(export["types"] or export["processes"]))
         yield Setting("History", "Included" if export["includes_history"] else "Left out")
+        yield from _list_context(export)
         yield from super().list_settings(export)
 
 
@@ -282,10 +298,7 @@ class ReceiverForm(_EventsForm):
     )
     ca_certificate = _certificate()
 
-    def fit_release(self, release: str) -> None:
-        for name, member in members_of("EventsDestination").items():
-            if "since" in member and not is_at_least(release, member["since"]):
-                self.fields.pop(name, None)
+    requests = ("EventsExport", "EventsDestination")
 
     @classmethod
     def list_settings(cls, export: Json) -> Iterator[Setting]:
@@ -320,6 +333,7 @@ class TracesForm(ExportForm):
 
     name, kind, title, options, unit = "traces", "traces", "Traces", ("sampling",), "span"
     purpose = "Each instance as a trace in your OpenTelemetry collector or Zipkin, joined with its caller and workers."
+    requests = ("TracesExport",)
 
     url = _url("HTTPS, with a public address. The format’s usual path is added where it is missing.")
     format = forms.ChoiceField(
@@ -339,6 +353,7 @@ class TracesForm(ExportForm):
         widget=forms.TextInput(attrs={"inputmode": "decimal"}),
         error_messages={"required": "Enter a percentage."},
     )
+    includes_business_key = _include_business_key()
 
     @classmethod
     def read_initial(cls, setting: Json) -> Json:
@@ -350,3 +365,4 @@ class TracesForm(ExportForm):
         yield from _list_headers(export)
         yield Setting("Service name", export["destination"]["service_name"], is_code=True)
         yield Setting("Sampling", f"{export['sampling'] * 100:g} %")
+        yield from _list_context(export)

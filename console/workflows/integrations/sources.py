@@ -16,6 +16,7 @@ from console.workflows import editing
 from console.workflows.integrations.kafka import KafkaForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
 from console.workflows.probes import redirect_with_probe, render_with_probe
+from provisioning.domain.releases import Feature
 from provisioning.errors import NoView
 from provisioning.workflows.contract import max_length
 from tenants.roles import Permission
@@ -57,11 +58,22 @@ class EventsForm(KafkaForm):
 class MessagesForm(EventsForm):
     """A source of messages."""
 
+    requests = ("MessageRule",)
+
     start = _start("latest")
     name = _text("Message name", "If you leave it empty, a message is named after its CloudEvent’s type.")
+    name_from = _text(
+        "Or take the name from", "For a topic with several kinds of records: a path such as data.type, or header.NAME."
+    )
+    condition = forms.CharField(
+        max_length=max_length("MessageRule", "condition"),
+        required=False,
+        help_text='Only records that meet it become messages. Write FEEL, such as data.type = "paid".',
+        widget=forms.Textarea(attrs={"rows": 2, "class": "mono", "spellcheck": "false"}),
+    )
     correlation_key = _text(
         "Correlation key",
-        "Where a record has its correlation key: subject, key, or a path such as data.order.id. "
+        "Where a record has its correlation key: subject, key, header.NAME, or a path such as data.order.id. "
         "A message without one can only start an instance.",
     )
     time_to_live_seconds = forms.TypedChoiceField(
@@ -82,6 +94,7 @@ class MessagesForm(EventsForm):
     def as_request(self) -> Json:
         """Return the body for the view."""
         message = {name: self.cleaned_data[name] for name in ("name", "correlation_key", "time_to_live_seconds")}
+        message |= {name: self.cleaned_data[name] for name in ("name_from", "condition") if name in self.changed_data}
         return super().as_request() | {"kind": "messages", "message": message}
 
 
@@ -95,7 +108,7 @@ def source_list(page: ViewPage) -> HttpResponse:
         return page.render("sources", {"problem": error.message})
     for rule in filter(None, (source["message"] for source in sources)):
         rule["time_to_live"] = _LIFETIMES.get(seconds := rule["time_to_live_seconds"], f"{seconds:,} s")
-    return render_with_probe(page, "sources", {"sources": sources})
+    return render_with_probe(page, "sources", {"sources": sources, "can_rewind": page.can_use(Feature.SOURCE_REWINDS)})
 
 
 @require_http_methods(["GET", "POST"])
@@ -105,6 +118,7 @@ def source_new(page: ViewPage) -> HttpResponse:
     kind = "messages" if page.request.GET.get("kind") == "messages" else "events"
     data = page.request.POST if page.request.method == "POST" else None
     form = MessagesForm(data) if kind == "messages" else EventsForm(data)
+    form.fit_release(page.cluster.situation.release)
     if form.is_valid():
         try:
             source = page.change("create_source", body=form.as_request())

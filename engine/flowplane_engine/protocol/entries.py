@@ -79,6 +79,14 @@ class Restored(msgspec.Struct):
     is_move: bool = False
 
 
+class RestoredOffsets(msgspec.Struct):
+    """The packed entries of a backup's sources, by their ids, and the time that was restored as a timeline."""
+
+    timeline: int
+    time: int
+    positions: dict[str, bytes]
+
+
 class Mark(msgspec.Struct):
     """Says that a data folder has all that a bucket had up to a revision. It is newer than any other bucket."""
 

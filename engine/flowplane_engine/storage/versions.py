@@ -29,7 +29,9 @@ from flowplane_engine.support.files import rename_durably, sync, sync_tree, writ
 _ORIGIN: Final = "origin.json"
 # A backup's entries, until the view has taken them.
 RESTORED_SETTINGS: Final = "restored-settings.json"
-# The same for the erasures in the store, which may be newer than the backup.
+# Its offsets of Kafka sources, from which the view tells what a restore in place has taken back.
+RESTORED_OFFSETS: Final = "restored-offsets.json"
+# Until the view has taken them, the erasures in the store, which may be newer than the backup.
 RESTORED_ERASURES: Final = "restored-erasures.json"
 # Marks data that may have erased instances, until the view has erased them again.
 AWAITS_ERASURES: Final = "awaits-erasures"
@@ -59,6 +61,7 @@ _ENTRIES: Final = (
     AWAITS_CELLS,
     DAMAGE_FOUND,
     RESTORED_SETTINGS,
+    RESTORED_OFFSETS,
     RESTORED_ERASURES,
     AWAITS_ERASURES,
     RESTORED_HISTORY,

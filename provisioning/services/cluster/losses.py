@@ -24,7 +24,12 @@ _VIEW_DATA = "finished instances, outside events, monitors, webhooks, exports an
 _RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and their incidents may show a later start."
 _SETTINGS_STAY = (
     "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now, and do not come back if they "
-    "were deleted. Sources do not read their records again."
+    "were deleted."
+)
+_OFFSETS_STAY = "Sources do not read their records again."
+_OFFSETS_OFFERED = (
+    "After the restore, each Kafka source of messages offers to take the backup’s offsets, and to read again what the "
+    "restore has taken back. To keep the order of its records, pause the source until you have accepted that."
 )
 _PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you resume them."
 _SECRETS_STAY = "The cluster keeps its current secrets. Changed or deleted ones do not come back."
@@ -63,7 +68,8 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
             return Losses((*_describe_interrupted_rollout(row), *_describe_deletion(row, steps)))
         case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
             secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
-            return Losses((*_describe_restore(row), *secrets))
+            offsets = _OFFSETS_OFFERED if supports(row.release_id, Feature.SOURCE_REWINDS) else _OFFSETS_STAY
+            return Losses((*_describe_restore(row), offsets, *secrets))
         case OperationKind.CREATE if row.data_source_id is not None:
             lost = (
                 (_PAUSED, _SECRETS_COPIED)

@@ -21,10 +21,10 @@ pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
 # These work on instances, their data, or what only one person sees. Every other change must be in `list_lives`.
 NO_SETTINGS = re.compile(
     r"(task|instances|waits|repairs|messages|signals|timers|jobs/|documents|deliveries|erasures|drafts|changes|rebuild)"
-    r"|.*/(try|test|cancellation)$"
+    r"|.*/(try|test|missed-records|cancellation)$"
 )
 # Tests of their own cover these.
-DEPLOYING = {"deploy_models", "delete_resource", "add_sample", "remove_sample"}
+TESTED_APART = {"deploy_models", "delete_resource", "add_sample", "remove_sample", "rewind_source"}
 KINDS = set(members_of("LoggedChangeQuery")["kind"]["labels"])
 UNDONE, FINAL = True, False
 
@@ -65,14 +65,14 @@ def list_lives(engine):
             "list_exports",
             ("create_export", {"kind": "events", "destination": hook}, UNDONE),
             ("change_export", {"types": ["incident.*"], "destination": {"format": "single"}}, UNDONE),
-            ("change_export", {"includes_variables": True}, UNDONE),
+            ("change_export", {"includes_variables": True, "includes_business_key": True}, UNDONE),
             ("rotate_export_secret", {}, FINAL),
             ("delete_export", {}, FINAL),
         ),
         "source": (
             "list_sources",
             ("create_source", {"kind": "messages", "kafka": engine.kafka, "topics": ["logged"]}, UNDONE),
-            ("change_source", {"message": {"name": "paid"}}, UNDONE),
+            ("change_source", {"message": {"name_from": "header.Kind", "condition": "data.ok"}}, UNDONE),
             ("change_source", {"kafka": {"password": engine.kafka["password"]}}, FINAL),
             ("delete_source", {}, FINAL),
         ),
@@ -150,7 +150,7 @@ def find_latest(call):
 def test_every_operation_and_kind_has_a_test_and_a_page(view_engine):
     lives = list_lives(view_engine)
     changing = {it.id for it in ROUTES.values() if it.method != "GET" and not NO_SETTINGS.match(it.path)}
-    assert {step[0] for _, *steps in lives.values() for step in steps} | DEPLOYING == changing
+    assert {step[0] for _, *steps in lives.values() for step in steps} | TESTED_APART == changing
     assert {*lives, "deployment", "model_deletion"} == KINDS == set(SETTING_PAGES)
 
 

@@ -307,7 +307,11 @@ class MessageBroker:
             return []
         self._mark_received(message, process.id)
         before = len(self._tokens.events)
-        started = self._catcher.start_instance(start, message.variables, message.correlation_key, message.traceparent)
+        # In Camunda 7, the business key is the correlation key of the instance's later messages.
+        business_id = message.correlation_key if process.is_camunda7 else ""
+        started = self._catcher.start_instance(
+            start, message.variables, message.correlation_key, message.traceparent, business_id
+        )
         self._note_receipt(MessageReceipt(message.key, 0, message.correlation_key[:MAX_CAUSE_LENGTH]), before)
         return [started.key]
 

@@ -45,7 +45,7 @@ _PAGE: Final = 100
 # Nobody would collect the changes of another issuer's clients.
 _CLIENT_ID: Final = re.compile("fpc_[A-Za-z0-9]{20}")
 _GENERATED_ID: Final = re.compile("(wh|ex|so|er|sk)_[0-9a-f]{16}")
-_WITH_GENERATED_ID: Final = re.compile("webhook|export|_source|erasure|sender_key")
+_WITH_GENERATED_ID: Final = re.compile("webhook|export|_source|missed_records|erasure|sender_key")
 _REFUSALS: Final = {RpcStatus.INVALID_ARGUMENT, RpcStatus.NOT_FOUND, RpcStatus.FAILED_PRECONDITION}
 
 

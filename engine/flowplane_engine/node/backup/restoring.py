@@ -17,10 +17,10 @@ from flowplane_engine.node.backup.entries import read_entries
 from flowplane_engine.node.backup.erasures import decrypt_erasures, fetch_own_erasures, has_erasures_after
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
-from flowplane_engine.protocol.entries import Entry, Restored
+from flowplane_engine.protocol.entries import OFFSETS, Entry, Restored, RestoredOffsets
 from flowplane_engine.protocol.event_log import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.protocol.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
-from flowplane_engine.protocol.messages import FOLDER, has_settings
+from flowplane_engine.protocol.messages import FOLDER, Section, has_settings
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.folder import DataFolder
 from flowplane_engine.storage.log.errors import LogDamaged, LogUnavailable
@@ -37,6 +37,7 @@ from flowplane_engine.storage.versions import (
     FREEZE_FILE,
     RESTORED_ERASURES,
     RESTORED_HISTORY,
+    RESTORED_OFFSETS,
     RESTORED_SETTINGS,
     Origin,
 )
@@ -211,6 +212,8 @@ async def restore(
             write_privately(
                 folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.entries, is_copy, is_move))
             )
+        if not is_move:
+            _leave_offsets(backup, requested.timeline, settings.data, folder.path)
         if is_move and replays:
             write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[min(replays)].engine.state.freeze))
         if backup.erasures:
@@ -240,6 +243,17 @@ async def restore(
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
     logger.info("backup_restored backup=%s epoch=%d partitions=%d", requested.backup, requested.timeline, len(states))
+
+
+def _leave_offsets(backup: _Backup, timeline: int, data: Path, target: Path) -> None:
+    """The view offers to read the records after these offsets again."""
+    prefix = f"{OFFSETS}/"
+    positions = {
+        it.name.removeprefix(prefix): it.content for it in backup.entries if it.content and it.name.startswith(prefix)
+    }
+    if positions or any(data.glob(f"{Section.SOURCES}*.json")):
+        offsets = RestoredOffsets(timeline, backup.manifest.until or backup.manifest.taken_at, positions)
+        write_privately(target / RESTORED_OFFSETS, msgspec.json.encode(offsets))
 
 
 def _leave_history(

@@ -30,12 +30,14 @@ class LoggedSection(NamedTuple):
 _OUTBOUND: Final = ("kind", "is_paused", "origin", "header_names")
 _KAFKA: Final = ("bootstrap_servers", "tls", "sasl_mechanism", "oauth_scope", "oauth_audience", "aws_region")
 _EXPORT: Final = ("includes_variables", "includes_history", "types", "processes", "sampling")
+_CONTEXT: Final = ("includes_business_key", "includes_trace_context")
 _DESTINATION: Final = ("format", "topic", "handshake_origin", "service_name", "index_prefix")
 SECTIONS: Final[dict[str, LoggedSection]] = {
     Section.WEBHOOKS: LoggedSection(ChangeKind.WEBHOOK, (*_OUTBOUND, "name", "reasons", "processes")),
-    Section.EXPORTS: LoggedSection(ChangeKind.EXPORT, (*_OUTBOUND, *_KAFKA, *_EXPORT, *_DESTINATION)),
+    Section.EXPORTS: LoggedSection(ChangeKind.EXPORT, (*_OUTBOUND, *_KAFKA, *_EXPORT, *_CONTEXT, *_DESTINATION)),
     Section.SOURCES: LoggedSection(
-        ChangeKind.SOURCE, (*_OUTBOUND, *_KAFKA, "topics", "start", *MessageRule.__struct_fields__)
+        ChangeKind.SOURCE,
+        (*_OUTBOUND, *_KAFKA, "topics", "start", "rewind_count", "rewound_to", *MessageRule.__struct_fields__),
     ),
     Section.SENDER_KEYS: LoggedSection(ChangeKind.SENDER_KEY, ("name", "is_paused")),
     Section.CONNECTORS: LoggedSection(ChangeKind.CONNECTORS, ("is_enabled",)),
@@ -61,6 +63,8 @@ def split_setting(section: str, setting: msgspec.Struct | None) -> tuple[Fields 
         values = {"kind": kind, **values}
     if isinstance(setting, Channel):
         values["reasons"] += values.pop("later_reasons")
+    if values.get("rewind_count") == 0:
+        values["rewind_count"] = None
     if section == MODELS_FOLDER:
         values["sha256"] = hashlib.sha256(values.pop("content")).hexdigest()
     shown = {path: value for path, value in values.items() if path.rpartition(".")[2] in SECTIONS[section].shown}

@@ -11,6 +11,7 @@ import msgspec
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.view.destinations.base.export import Dependencies
 from flowplane_engine.view.destinations.registry import EXPORTS
+from flowplane_engine.view.feeds.instance_context import find_business_key
 from flowplane_engine.view.outbound.probes import Inconclusive
 
 if TYPE_CHECKING:
@@ -46,7 +47,7 @@ class Exports:
         self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings, store: SettingsStore
     ) -> None:
         self.exporters: dict[str, Exporter] = {}
-        self._view = Dependencies(database, follower, settings)
+        self._view = Dependencies(database, follower, settings, self._find_business_key)
         self._store = store
         self._is_sending = False
         self._journals: dict[type[Journal], Journal] = {}
@@ -90,6 +91,9 @@ class Exports:
             )
         self._stored = self._store.open(Section.EXPORTS, EXPORTS)
         return sorted(self._stored.values(), key=lambda export: export.created_at)
+
+    def _find_business_key(self, instance: int) -> str | None:
+        return find_business_key(self._view.database, self._store.opened[Section.BUSINESS_KEYS], instance)
 
     def list_all(self) -> list[Export]:
         """Return the exports."""

@@ -106,7 +106,7 @@ def create_export(request: _Request) -> schemas.CreatedExport:
     """
     export = _read_export(request)
     exports = request.view.exports
-    if export.includes_variables:
+    if _reveals_variables(export, {}):
         request.require(Scope.READ_VARIABLES)
     if sum(it.kind == export.kind for it in exports.list_all()) >= export.max_count:
         if export.max_count == 1:
@@ -154,7 +154,7 @@ def change_export(request: _Request) -> schemas.SavedExport:
     with refusing_invalid():
         refuse_changes(given, "export", kind=earlier.kind)
         if given:
-            if given.get("includes_variables", earlier.includes_variables):
+            if _reveals_variables(earlier, given):
                 request.require(Scope.READ_VARIABLES)
             export = earlier.change(given).clean(request.view.settings.networks)
             _refuse_repeat(request, export)
@@ -194,6 +194,10 @@ def delete_export(request: _Request) -> None:
     """
     with writing("exports"):
         request.view.exports.delete(_find_for_change(request).id)
+
+
+def _reveals_variables(export: Export, given: Json) -> bool:
+    return any(given.get(it, getattr(export, it, False)) for it in ("includes_variables", "includes_business_key"))
 
 
 def _find_exporter(request: _Request) -> Exporter:

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from flowplane_engine.protocol.key_variables import KeyVariable
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.tables.rows import to_json
@@ -63,9 +64,16 @@ def read_business_key(request: ViewRequest, instance: int) -> str | None:
 
 
 def _identify(request: ViewRequest, instance: int) -> tuple[str | None, str | None]:
-    process_id, business_id = request.database.execute(_IDENTITY, (instance,)).fetchone() or ("", None)
-    chosen = request.view.key_variables.get(process_id)
-    return business_id, (read_key(request.database, instance, chosen.variable) if chosen else None) or business_id
+    return identify_instance(request.database, request.view.key_variables, instance)
+
+
+def identify_instance(
+    database: sqlite3.Connection, choices: Mapping[str, KeyVariable], instance: int
+) -> tuple[str | None, str | None]:
+    """Return an instance's business id and its business key."""
+    process_id, business_id = database.execute(_IDENTITY, (instance,)).fetchone() or ("", None)
+    chosen = choices.get(process_id)
+    return business_id, (read_key(database, instance, chosen.variable) if chosen else None) or business_id
 
 
 def compile_key_test(key: str) -> tuple[str, list[str]]:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.events.records import encode_record, split_events
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.rules import SOURCE_BACKOFF
 from flowplane_engine.view.sources.reader import Reader
@@ -55,16 +56,22 @@ class MessageReader(Reader):
 
     async def _take(self, page: Page) -> None:
         outcomes: list[bool] = []
+        filtered: list[Record] = []
         skips: list[tuple[Record, str]] = []
 
         async def publish_in_order(records: list[Record]) -> None:
             assert self.source.message is not None
             for record in records:
                 try:
-                    commands = to_messages(record, self.source.message, self._now)
-                    outcomes.extend([await self._publish(command) for command in commands])
+                    messages = to_messages(record, self.source.message, self._now)
+                    outcomes.extend([await self._publish(commands.publish_message(it)) for it in messages])
+                    if not messages:
+                        filtered.append(record)
                 except Unusable as reason:
                     skips.append((record, str(reason)))
+                if self.source.message.condition:
+                    # A page of slow conditions must not hold up the view.
+                    await asyncio.sleep(0)
 
         try:
             async with asyncio.TaskGroup() as group:
@@ -76,6 +83,7 @@ class MessageReader(Reader):
         with self.position.advancing(page.offsets) as tally:
             tally.taken_count += outcomes.count(True)
             tally.repeated_count += outcomes.count(False)
+            tally.filtered_count += len(filtered)
             for record, reason in skips:
                 self._skip(record.partition, record.offset, reason)
 

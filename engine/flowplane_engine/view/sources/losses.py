@@ -46,5 +46,5 @@ def find_losses(source_id: str, loss: Loss | None, skipping: Skipping | None, no
     if skipping and skipping.count >= _MIN_SKIPS:
         summary = "A Kafka source keeps skipping records"
         explanation = f"It has skipped {count_of(skipping.count, 'record')}. The latest reason: {skipping.reason}"
-        advice = "Correct the sender, or edit the source. Then send the skipped records again."
+        advice = "Correct the sender and send the records again, or edit the source and let it go back to their time."
         yield Stall(reason, summary, explanation, advice, skipping.count, skipping.since, source_id, variant="skips")

@@ -10,6 +10,7 @@ import msgspec
 from flowplane_engine.view.destinations.kafka.client import Partition
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.sources.losses import Loss, Skipping
+from flowplane_engine.view.sources.ranges import Range, find_starts, subtract
 from flowplane_engine.view.sources.schemas import Skip
 
 if TYPE_CHECKING:
@@ -34,6 +35,10 @@ class Tally(msgspec.Struct):
         behind_since: when it last had everything, or None if it still has.
         topic_ids: of the topics that the offsets belong to. An earlier release drops them, as it must: it moves the
             offsets without looking at ids.
+        timeline: that of the engine's data which has got the messages, or None if that is not known.
+        missed: the records whose messages a restore has taken back, until a person decides about them.
+        missed_since: if the backup had no offsets, only those of them from this time on.
+        passed: the records ahead whose messages the engine has, so that the source jumps over them.
     """
 
     has_begun: bool = False
@@ -49,6 +54,13 @@ class Tally(msgspec.Struct):
     topic_ids: dict[str, str] = {}
     loss: Loss | None = None
     skipping: Skipping | None = None
+    filtered_count: int = 0
+    timeline: int | None = None
+    restored_at: int = 0
+    backup_time: int = 0
+    missed: list[Range] = []
+    missed_since: int = 0
+    passed: list[Range] = []
 
     @property
     def used_count(self) -> int:
@@ -59,6 +71,9 @@ class Tally(msgspec.Struct):
         """Count the records from an offset on that cannot be used."""
         self.skipped_count += count
         self.skips = [Skip(*partition, offset, reason[:_MAX_REASON_LENGTH]), *self.skips[: _SHOWN_SKIPS - 1]]
+
+
+_decode_dump = msgspec.msgpack.Decoder(tuple[list[tuple[Partition, int]], Tally]).decode
 
 
 class Position:
@@ -104,8 +119,41 @@ class Position:
         """Forget a topic's offsets and id, in one transaction with the tally."""
         with self.advancing({}) as tally:
             del tally.topic_ids[topic]
+            tally.missed = [it for it in tally.missed if it.partition.topic != topic]
+            tally.passed = [it for it in tally.passed if it.partition.topic != topic]
             self._database.execute("DELETE FROM source_offsets WHERE source = ? AND topic = ?", (self._id, topic))
         self.offsets = {partition: offset for partition, offset in self.offsets.items() if partition.topic != topic}
+
+    def go_back(self, ranges: list[Range]) -> None:
+        """Read these records again, and none of those between or after them that were read already."""
+        starts = find_starts(ranges)
+        behind = [Range(partition, start, self.offsets[partition]) for partition, start in starts.items()]
+        with self.advancing(starts) as tally:
+            tally.passed = sorted([*tally.passed, *subtract(behind, ranges)])
+            tally.missed = subtract(tally.missed, ranges)
+
+    def jump(self) -> None:
+        """Move behind each passed range that the source has reached."""
+        while reached := [it for it in self.tally.passed if it.start <= self.offsets[it.partition]]:
+            ends = {it.partition: max(it.end, self.offsets[it.partition]) for it in reached}
+            with self.advancing(ends) as tally:
+                tally.passed = subtract(tally.passed, (Range(partition, 0, end) for partition, end in ends.items()))
+
+    def compare_with_backup(self, dump: bytes, since: int) -> None:
+        """Note in the tally what the restored data lacks. Without the backup's `dump`, that begins at `since`."""
+        tally = self.tally
+        offsets, earlier = _decode_dump(dump) if dump else ([], Tally(missed_since=since))
+        replaced = {topic for topic, known in earlier.topic_ids.items() if tally.topic_ids.get(topic, known) != known}
+        # The backup may be from a time at which an earlier restore was not settled.
+        had = [
+            *subtract((Range(partition, 0, offset) for partition, offset in offsets), earlier.missed),
+            *earlier.passed,
+        ]
+        had = [it for it in had if it.partition in self.offsets and it.partition.topic not in replaced]
+        read = [Range(partition, 0, offset) for partition, offset in self.offsets.items()]
+        tally.missed = subtract(read, had) if tally.used_count else []
+        tally.missed_since = earlier.missed_since if earlier.missed or not dump else 0
+        tally.passed = subtract(had, read)
 
     def dump(self) -> bytes:
         """Return the offsets and the tally, or nothing before the source has begun."""
@@ -115,7 +163,7 @@ class Position:
 
     def load(self, content: bytes) -> None:
         """Store what `dump` has returned."""
-        offsets, self.tally = msgspec.msgpack.decode(content, type=tuple[list[tuple[Partition, int]], Tally])
+        offsets, self.tally = _decode_dump(content)
         self.offsets = {}
         with self.advancing(dict(offsets)):
             self._forget_progress()

@@ -21,6 +21,7 @@ from flowplane_engine.view.sources import schemas
 from flowplane_engine.view.sources.losses import Loss, Skipping, find_losses
 from flowplane_engine.view.sources.position import Position
 from flowplane_engine.view.sources.records import NO_VALUE
+from flowplane_engine.view.sources.restores import find_missed, follow_timeline
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
@@ -83,6 +84,8 @@ class Reader(ABC):
             "taken_count": tally.taken_count,
             "repeated_count": tally.repeated_count,
             "skipped_count": tally.skipped_count,
+            "filtered_count": tally.filtered_count,
+            "has_missed_records": bool(tally.missed),
             "lost_count": tally.lost_count,
             "skips": tally.skips,
             "warnings": [f"{stall.summary}. {stall.explanation}" for stall in self._find_losses()],
@@ -98,11 +101,19 @@ class Reader(ABC):
         """Continue at a replicated position."""
         self.position.load(content)
 
+    def follow_timeline(self) -> None:
+        """Notice a restore. Only the active view may call this."""
+        if follow_timeline(self.source, self.position, self._view.settings, self._now) and self._view.events.has_space:
+            self.position.save()
+
     def find_stalls(self) -> list[Stall]:
         """Return the source's stalls."""
         if self.source.is_paused:
             return []
-        return [*filter(None, [self._find_lag()]), *self._find_losses()]
+        return [
+            *filter(None, [self._find_lag(), find_missed(self.source.id, self.position.tally)]),
+            *self._find_losses(),
+        ]
 
     def _find_losses(self) -> Iterator[Stall]:
         return find_losses(self.source.id, self.position.tally.loss, self._find_skipping(), self._now)
@@ -248,6 +259,7 @@ class Reader(ABC):
         self.position.forget_topic(topic)
 
     async def _read(self) -> None:
+        self.position.jump()
         page = Page()
         parts, failure = await self._consumer.fetch(self.position.offsets)
         known = self.position.tally.topic_ids
@@ -259,7 +271,10 @@ class Reader(ABC):
         self._ends = {partition: end for partition, end in self._ends.items() if partition in self._consumer.leaders}
         self._ends |= {part.partition: part.end for part in parts if not part.is_out_of_range}
         for part in parts:
+            passed = [it for it in self.position.tally.passed if it.partition == part.partition]
             for record in part:
+                if passed and any(it.start <= record.offset < it.end for it in passed):
+                    continue
                 page.records.append(record)
                 page.size += record.size
                 page.offsets[part.partition] = part.next_offset

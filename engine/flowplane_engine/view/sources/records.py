@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from flowplane_engine.core.flow.tracing import clean_traceparent
+from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.protocol.events.cloudevents import MAX_AHEAD_MS, MAX_EVENT_BYTES, InvalidEvent, read_events
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.support.key_paths import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.sources.formats import explain_format, strip_prefix
+from flowplane_engine.view.sources.source import HEADER_PREFIX, MessageRule
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.events.cloudevents import Event
     from flowplane_engine.view.destinations.kafka.consumer import Record
-    from flowplane_engine.view.sources.source import MessageRule
 
 NO_VALUE: Final = "The record has no value."
 _PREFIX: Final = "ce_"
@@ -67,19 +67,41 @@ def to_events(record: Record, now: int) -> list[Event]:
     return [msgspec.structs.replace(event, time=arrival) if event.time == now else event for event in events]
 
 
-def to_messages(record: Record, rule: MessageRule, now: int) -> list[Command]:
-    """Return the commands that publish a record's events, or its plain JSON. Raises `Unusable`."""
+def to_messages(record: Record, rule: MessageRule, now: int) -> list[commands.Message]:
+    """Return the messages of a record's events, or of its plain JSON, that meet the condition. Raises `Unusable`."""
+    return [_to_message(it, record, rule) for it in _read_contents(record, now) if _is_wanted(it, record, rule, now)]
+
+
+def _read_contents(record: Record, now: int) -> list[_Content]:
     record = record._replace(value=strip_prefix(record.value))
     if record.value and not record.value.lstrip().startswith(b"{") and (reason := _explain_format(record)):
         raise Unusable(reason)
     if not record.value or _is_event(record):
-        return [_to_message(_read_event(event), record, rule) for event in to_events(record, now)]
+        return [_read_event(event) for event in to_events(record, now)]
     if len(record.value) > MAX_EVENT_BYTES:
         raise Unusable(f"The record has {len(record.value):,} bytes. The limit is {MAX_EVENT_BYTES // 1024} kB.")
     # A topic that was created again, or one of the same name in another Kafka, has the same offsets.
     message_id = _name_message(*record.partition, record.offset, record.timestamp)
-    content = _Content(message_id, record.value.removeprefix(codecs.BOM_UTF8))
-    return [_to_message(content, record, rule)]
+    return [_Content(message_id, record.value.removeprefix(codecs.BOM_UTF8))]
+
+
+def _is_wanted(content: _Content, record: Record, rule: MessageRule, now: int) -> bool:
+    if not rule.condition:
+        return True
+    _read_variables(content.data)
+    try:
+        names = {
+            "data": decode_json(content.data),
+            "header": {name: _read_header(record, name) for name in record.headers},
+            "key": _read_key(record.key or b""),
+            "topic": record.partition.topic,
+            "type": content.type or None,
+            "subject": content.subject,
+        }
+        return rule.compile_condition().evaluate(Context(names, now), "boolean", "null") is True
+    except EvaluationError:
+        # The error may quote the record.
+        raise Unusable("The condition gives neither true, false nor null for this record.") from None
 
 
 def _explain_format(record: Record) -> str:
@@ -107,20 +129,19 @@ def _name_message(*parts: str | int) -> str:
     return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:32]
 
 
-def _to_message(content: _Content, record: Record, rule: MessageRule) -> Command:
+def _to_message(content: _Content, record: Record, rule: MessageRule) -> commands.Message:
     variables = _read_variables(content.data)
-    if not (name := rule.name or content.type):
+    if not (name := rule.name or _read_place(content, record, rule.name_from) or content.type):
         raise Unusable("The record is not a CloudEvent, so it has no type that could name its message.")
     if traceparent := clean_traceparent(_read_header(record, "traceparent")) or clean_traceparent(content.traceparent):
         variables["traceparent"] = msgspec.Raw(msgspec.json.encode(traceparent))
-    message: commands.Message = {
+    return {
         "name": name,
-        "correlationKey": _find_correlation_key(content, record, rule.correlation_key),
+        "correlationKey": _read_place(content, record, rule.correlation_key),
         "messageId": content.id,
         "timeToLive": rule.time_to_live_seconds * SECOND,
         "variables": variables,
     }
-    return commands.publish_message(message)
 
 
 def _read_variables(data: bytes) -> dict[str, msgspec.Raw]:
@@ -135,7 +156,7 @@ def _read_variables(data: bytes) -> dict[str, msgspec.Raw]:
     return {"data": msgspec.Raw(data)}
 
 
-def _find_correlation_key(content: _Content, record: Record, place: str) -> str:
+def _read_place(content: _Content, record: Record, place: str) -> str:
     key = None
     match place:
         case "":
@@ -144,6 +165,8 @@ def _find_correlation_key(content: _Content, record: Record, place: str) -> str:
             key = to_key(content.subject)
         case "key":
             key = _read_key(record.key or b"")
+        case _ if place.startswith(HEADER_PREFIX):
+            key = _read_key(record.headers.get(place.removeprefix(HEADER_PREFIX), b""))
         case _:
             key = find_key(content.data, split_path(place)[1:])
     if key is None:

@@ -1,12 +1,13 @@
-"""Lists, creates, changes and deletes sources."""
+"""Lists, creates, changes, rewinds and deletes sources."""
 
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
+from flowplane_engine.protocol.erasures import Erasure
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import (
@@ -14,11 +15,12 @@ from flowplane_engine.protocol.routes.changes import (
     merge,
     refuse_changes,
 )
-from flowplane_engine.protocol.routes.declaration import Router, Spread
+from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.types import Json
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.destinations.kafka.settings import clean_topic
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
+from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.probes import Inconclusive, Probed
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.view.sources import schemas
@@ -31,9 +33,19 @@ if TYPE_CHECKING:
     from flowplane_engine.view.sources.sources import Sources
 
 
+_FIRST_REWINDS: Final = Since("1.9.0", "cannot let a Kafka source go back")
+
+
+class _Erasures(Protocol):
+    def list_with_restored(self) -> list[Erasure]: ...
+
+
 class _View(ReadSide, Protocol):
     events: EventStore
     sources: Sources
+
+    @property
+    def erasures(self) -> _Erasures: ...
 
 
 _Request: TypeAlias = FeatureRequest[_View]
@@ -48,7 +60,7 @@ def _describe(reader: Reader) -> schemas.SavedSource:
         "kafka": source.kafka.describe(),
         "topics": source.topics,
         "start": source.start,
-        "message": source.message,
+        "message": schemas.MessageRule(**asdict(source.message)) if source.message else None,
         "created_at": to_datetime(source.created_at),
         "is_paused": source.is_paused,
         "etag": source.etag,
@@ -162,6 +174,72 @@ def delete_source(request: _Request) -> None:
     request.check_etag(_find_reader(request).source.etag)
     with writing("sources"):
         request.view.sources.delete(request.name)
+
+
+@route("POST", "sources/{source_id}/rewind", since=_FIRST_REWINDS, needs=Scope.READ, has_dry_run=True)
+async def rewind_source(request: _Request, body: schemas.SourceRewind) -> schemas.RewoundRecords:
+    """Let a source read records again.
+
+    It goes back to a time, or to the offsets of a restored backup. A paused source reads them when it is resumed.
+    """
+    from flowplane_engine.view.sources.rewinds import Rewind  # noqa: PLC0415
+
+    view = request.view
+    reader = _find_reader(request)
+    etag = reader.source.etag
+    now = view.follower.progress.now
+    time = _read_target(body, reader, now)
+    rewind = Rewind(reader, time, view.erasures.list_with_restored(), now)
+    try:
+        await rewind.ask_kafka(view.settings.networks, checks_records=body.dry_run)
+    except RemoteFailed as failure:
+        raise _conflict(str(failure)) from None
+    result = rewind.describe()
+    if body.dry_run:
+        return result
+    source = _find_reader(request).source
+    if body.preview_id != rewind.preview_id or source.etag != etag:
+        raise _conflict("The source has changed or gone back since this preview, or data was erased. Preview it again.")
+    if not view.events.has_space:
+        raise _conflict("The cluster's disk is nearly full.")
+    target = "backup" if time is None else to_datetime(time).isoformat()
+    source = source.revise(rewind_count=source.rewind_count + 1, rewound_to=target, changed_by=request.actor_id)
+    with writing("sources"):
+        view.sources.rewind(source, rewind.list_ranges())
+    if body.to_backup:
+        # Kafka no longer has the rest.
+        dismiss_missed_records(request)
+    return result
+
+
+@route("DELETE", "sources/{source_id}/missed-records", since=_FIRST_REWINDS)
+def dismiss_missed_records(request: _Request) -> None:
+    """Do without the records whose messages a restore has taken back."""
+    with _find_reader(request).position.advancing({}) as tally:
+        tally.missed = []
+
+
+def _read_target(body: schemas.SourceRewind, reader: Reader, now: int) -> int | None:
+    """Return the time to go back to, or None for the backup's offsets. Raises `Refused`."""
+    if (body.to_time is None) != body.to_backup:
+        raise Refused("Give either `to_time` or `to_backup`.")
+    if not body.dry_run and not body.preview_id:
+        raise Refused("Records that are read again can repeat work. Make a dry run first, and send its `preview_id`.")
+    if not reader.position.tally.has_begun:
+        raise _conflict("The source has not reached its topics yet.")
+    if body.to_time is None:
+        if not reader.position.tally.missed:
+            raise _conflict("This source has no records left that a restore has taken back.")
+        return None
+    if body.to_time.tzinfo is None:
+        raise Refused("The time needs a zone, as in 2027-01-02T09:00:00Z.")
+    if body.to_time > to_datetime(now):
+        raise Refused("This time is in the future. A source can only go back.")
+    return max(round(body.to_time.timestamp() * 1000), 0)
+
+
+def _conflict(reason: str) -> Refused:
+    return Refused(f"{reason} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
 
 
 def _find_reader(request: _Request) -> Reader:

@@ -13,6 +13,7 @@ from flowplane_engine.view.sources.source import Source
 
 if TYPE_CHECKING:
     from flowplane_engine.view.settings.store import SettingsStore
+    from flowplane_engine.view.sources.ranges import Range
     from flowplane_engine.view.sources.reader import Reader
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -61,6 +62,14 @@ class Sources:
             self._tasks[source.id].cancel()
         self._has_changed.set()
 
+    def rewind(self, source: Source, ranges: list[Range]) -> None:
+        """Replace a source, which reads these records again. Raises `OSError`."""
+        self.change(source)
+        # The end of its page would move the offsets forward again.
+        if task := self._tasks.get(source.id):
+            task.cancel()
+        self.readers[source.id].position.go_back(ranges)
+
     def delete(self, source_id: str) -> None:
         """Delete a source with its offsets. Its events stay. Raises `OSError`."""
         self._stored.delete(source_id)
@@ -76,6 +85,8 @@ class Sources:
         """Run until this is cancelled."""
         try:
             while True:
+                for reader in self.readers.values():
+                    reader.follow_timeline()
                 active = {key for key, reader in self.readers.items() if not reader.source.is_paused}
                 for source_id in active - self._tasks.keys():
                     self._tasks[source_id] = task = asyncio.create_task(self.readers[source_id].run())

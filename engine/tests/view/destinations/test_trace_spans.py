@@ -293,3 +293,15 @@ def test_wrong_settings_are_refused_without_being_repeated(tmp_path, destination
     members = {"kind": "traces", "includes_variables": False, **members}
     refusal = TraceScenario(tmp_path).create_export({"url": "https://collector.test", **destination}, **members)
     assert (refusal.status, sentence in refusal.detail, "hidden" in refusal.detail) == (400, True, False)
+
+
+def test_spans_have_the_business_key_only_for_who_may_read_variables(scenario, backend):
+    path, option = f"exports/{scenario.ask('exports')['items'][0]['id']}", {"includes_business_key": True}
+    assert scenario.request(path, frozenset({"workflows:read", "workflows:write"}), "PATCH", option).status == 403
+    scenario.request(path, None, "PATCH", option)
+    scenario.request("processes/process/business-key", None, "PUT", {"variable": "order.id"})
+    scenario.start({"order": {"id": 7}})
+
+    scenario.export()
+
+    assert [read_attributes(span)["bpmn.instance.business_key"] for span in backend.spans] == ["7"]

@@ -7,6 +7,7 @@ import shutil
 import pytest
 from flowplane_engine.view.destinations.kafka.client import Partition
 from flowplane_engine.view.destinations.kafka.consumer import Record
+from flowplane_engine.view.node_client.commands import publish_message
 from flowplane_engine.view.sources.records import Unusable, to_messages
 from flowplane_engine.view.sources.source import MessageRule
 from pyzeebe.proto import gateway_pb2 as pb
@@ -23,8 +24,8 @@ COUNTED = process(start("start", message("count")), service_task("counted"), end
 
 def to_body(value, key=None, headers=None, timestamp=0, **rule):
     record = Record(Partition("orders", 2), 7, timestamp, key, value, headers or {})
-    (command,) = to_messages(record, MessageRule(**rule).clean(), 1_800_000_000_000)
-    return command.body
+    (found,) = to_messages(record, MessageRule(**rule).clean(), 1_800_000_000_000)
+    return publish_message(found).body
 
 
 @pytest.mark.parametrize(
@@ -32,6 +33,9 @@ def to_body(value, key=None, headers=None, timestamp=0, **rule):
     [
         (b'{"a": [{"id": 17.0}]}', {"correlation_key": "$.data.a[0].id"}, {"correlationKey": "17"}),
         (b"\xef\xbb\xbf{}", {"key": b"o-1", "correlation_key": " Key"}, {"correlationKey": "o-1"}),
+        (b'{"t": "failed"}', {"name": "", "name_from": "data.t"}, {"name": "failed"}),
+        (b"{}", {"name": "", "name_from": "header.Event-Type", "headers": {"event-type": b"sent"}}, {"name": "sent"}),
+        (b"{}", {"correlation_key": "header.order", "headers": {"order": b"7"}}, {"correlationKey": "7"}),
         (b"[1]", {}, {"variables": {"data": [1]}, "timeToLive": 600_000}),
         (b"{}", {"headers": {"traceparent": TRACEPARENT.encode()}}, {"variables": {"traceparent": TRACEPARENT}}),
         (event(1, traceparent="nonsense"), {"name": ""}, {"name": "order.placed", "variables": {}}),
@@ -40,6 +44,30 @@ def to_body(value, key=None, headers=None, timestamp=0, **rule):
 def test_a_record_becomes_a_message(value, options, expected):
     body = json.loads(to_body(value, **{"name": "paid"} | options))
     assert {name: body[name] for name in expected} == expected
+
+
+@pytest.mark.parametrize(
+    ("condition", "count"),
+    [
+        ('=data.type = "paid" and header.`x-shop` = "eu" and key = "k" and topic = "orders"', 1),
+        ('data.type = "failed"', 0),
+        ("data.order.total > 5", 0),
+    ],
+)
+def test_a_condition_selects_records(condition, count):
+    record = Record(Partition("orders", 2), 7, 0, b"k", b'{"type": "paid"}', {"x-shop": b"eu"})
+    assert len(to_messages(record, MessageRule(name="paid", condition=condition).clean(), 0)) == count
+
+
+def test_a_condition_that_gives_a_text_skips_the_record():
+    with pytest.raises(Unusable, match="neither true"):
+        to_body(b'{"type": "paid"}', name="paid", condition="data.type")
+
+
+@pytest.mark.parametrize("rule", [{"condition": "a = "}, {"name": "a", "name_from": "key"}, {"name_from": "type"}])
+def test_a_wrong_rule_is_refused(rule):
+    with pytest.raises(ValueError, match=r"FEEL|place of the name"):
+        MessageRule(**rule).clean()
 
 
 def test_a_number_keeps_its_digits_in_each_mode():

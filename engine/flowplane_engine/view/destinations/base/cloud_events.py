@@ -47,6 +47,7 @@ def _wrap(source: str, transition: Transition, data: dict[str, Any]) -> bytes:
             "subject": transition.members["instance_key"],
             "time": to_datetime(transition.time),
             "datacontenttype": "application/json",
+            **({"traceparent": transition.traceparent} if transition.traceparent else {}),
             "data": data,
         }
     )

@@ -15,7 +15,7 @@ from flowplane_engine.protocol.types import Json, about, list_public_fields
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.destinations.base.destination import Destination
@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 
 Origin: TypeAlias = Annotated[str, about("Only for a destination with a URL.")]
 Format: TypeAlias = Annotated[str, about("Only for traces, and for events to a webhook.")]
+IncludesBusinessKey: TypeAlias = Annotated[
+    bool, about("Adds each instance's business key. Needs `variables:read`.", since="1.9.0")
+]
 
 
 class Dependencies(NamedTuple):
@@ -32,6 +35,7 @@ class Dependencies(NamedTuple):
     database: sqlite3.Connection
     follower: Follower
     settings: ViewSettings
+    find_business_key: Callable[[int], str | None]
 
 
 class Export(OutboundSetting, frozen=True, kw_only=True, tag_field="kind"):

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, ClassVar, Self, TypedDict
 
 import msgspec
 from msgspec.structs import replace
 
+from flowplane_engine.core.flow.tracing import Tracer
 from flowplane_engine.protocol.routes.changes import (
     merge,
     refuse_changes,
 )
 from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.view.destinations.base.event_types import PREFIX, VARIABLE_SET, choose_types
-from flowplane_engine.view.destinations.base.export import Export
+from flowplane_engine.view.destinations.base.export import Export, IncludesBusinessKey
 from flowplane_engine.view.destinations.events.settings import EventsDestination, ShownDestination
 from flowplane_engine.view.events.origin import name_source
+from flowplane_engine.view.feeds.instance_context import find_traceparent
 from flowplane_shared.signatures import make_secret
 
 if TYPE_CHECKING:
@@ -32,6 +35,8 @@ class _Options(TypedDict):
     includes_history: Annotated[bool, about("Only for events.")]
     types: Annotated[Sequence[str], about("Only for events.")]
     processes: Annotated[Sequence[str], about("Only for events.")]
+    includes_business_key: Annotated[bool, about("Only for events and traces.")]
+    includes_trace_context: Annotated[bool, about("Only for events.")]
 
 
 class _Secrets(TypedDict, total=False):
@@ -48,6 +53,8 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
     types: Annotated[_Names, about("Such as `instance.completed` or `incident.*`. All by default.")] = ()
     processes: Annotated[_Names, about("Their ids. All by default.")] = ()
     includes_history: Annotated[bool, about("Begin with what the history already has.")] = False
+    includes_business_key: IncludesBusinessKey = False
+    includes_trace_context: Annotated[bool, about("Adds each instance's `traceparent`.", since="1.9.0")] = False
     secret: Annotated[str, about(internal=True)] = ""
 
     @property
@@ -87,7 +94,13 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
 
     def describe_options(self) -> _Options:
         """Return what it sends."""
-        return {"types": self.types, "processes": self.processes, "includes_history": self.includes_history}
+        return {
+            "types": self.types,
+            "processes": self.processes,
+            "includes_history": self.includes_history,
+            "includes_business_key": self.includes_business_key,
+            "includes_trace_context": self.includes_trace_context,
+        }
 
     def reveal(self) -> _Secrets:
         """Return a webhook's secret."""
@@ -103,6 +116,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
             includes_variables=self.includes_variables,
             since=self.since,
             is_single=self.destination.format == "single",
+            complete=partial(self._add_context, view),
         )
         return feed, self._make_destination(name_source(view.settings, self.id), view.settings.networks)
 
@@ -114,6 +128,15 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
         from flowplane_engine.view.destinations.events.receiver import Receiver  # noqa: PLC0415
 
         return Receiver(source, self.destination, self.secret, networks)
+
+    def _add_context(self, view: Dependencies, transition: Transition) -> Transition:
+        instance = int(transition.members["instance_key"])
+        if self.includes_business_key and (key := view.find_business_key(instance)):
+            transition.members["business_key"] = key
+        if not self.includes_trace_context:
+            return transition
+        tracer = Tracer(view.settings.cluster, view.settings.timeline, sampling=0)
+        return transition._replace(traceparent=find_traceparent(view.database, tracer, instance))
 
     def _wants(self, transition: Transition) -> bool:
         has_type = not self.types or PREFIX + transition.type in self.types

@@ -120,8 +120,11 @@ class Consumer(KafkaClient):
 
     _is_idle = False
 
-    async def find_offsets(self, partitions: Iterable[Partition], edge: Edge) -> dict[Partition, int]:
-        """Return the offset at one end of each partition that has a leader."""
+    async def find_offsets(self, partitions: Iterable[Partition], edge: Edge | int) -> dict[Partition, int]:
+        """Return the offset at one end of each partition that has a leader.
+
+        With a time in ms, it is that of the first record from then on, or -1 if there is none.
+        """
         offsets = {}
         for broker, edges in self._group_by_leader(dict.fromkeys(partitions, edge)).items():
             response = await self._connections.request(broker, OffsetRequest(-1, READ_COMMITTED, _by_topic(edges)))

@@ -46,7 +46,14 @@ class Topic(EventBatches):
         return groups.values()
 
     async def _send_batch(self, batch: list[Encoded]) -> None:
-        await self._producer.send([OutgoingRecord(_find_key(it), it.content, _HEADERS) for it in batch])
+        await self._producer.send([OutgoingRecord(_find_key(it), it.content, _list_headers(it)) for it in batch])
+
+
+def _list_headers(event: Encoded) -> tuple[tuple[str, bytes], ...]:
+    """OpenTelemetry's consumers look for the trace in this header."""
+    if traceparent := event.transition.traceparent:
+        return (*_HEADERS, ("traceparent", traceparent.encode()))
+    return _HEADERS
 
 
 def _find_key(event: Encoded) -> bytes:

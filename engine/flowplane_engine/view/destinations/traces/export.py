@@ -12,7 +12,7 @@ from flowplane_engine.protocol.routes.changes import (
     merge,
 )
 from flowplane_engine.protocol.types import Json, about
-from flowplane_engine.view.destinations.base.export import Export
+from flowplane_engine.view.destinations.base.export import Export, IncludesBusinessKey
 from flowplane_engine.view.destinations.traces.settings import ShownDestination, TracesDestination
 from flowplane_shared.addresses import check_url
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 class _Options(TypedDict):
     sampling: Annotated[float, about("Only for traces.")]
+    includes_business_key: Annotated[bool, about("Only for events and traces.")]
 
 
 class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
@@ -40,6 +41,7 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
     sampling: Annotated[
         float, about("The share of the instances that are traced. 1 by default.", minimum=0, maximum=1)
     ] = 1.0
+    includes_business_key: IncludesBusinessKey = False
 
     def clean(self, networks: Sequence[str]) -> TracesExport:
         """Raises `ValueError`."""
@@ -61,7 +63,7 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
 
     def describe_options(self) -> _Options:
         """Return what it sends."""
-        return {"sampling": self.sampling}
+        return {"sampling": self.sampling, "includes_business_key": self.includes_business_key}
 
     def connect(self, view: Dependencies) -> tuple[Feed[Span], Destination[Span]]:
         """Send spans to the collector."""
@@ -69,7 +71,9 @@ class TracesExport(Export, frozen=True, kw_only=True, tag="traces"):
         from flowplane_engine.view.destinations.traces.feed import SpanFeed  # noqa: PLC0415
 
         tracer = Tracer(view.settings.cluster, view.settings.timeline, self.sampling)
-        return SpanFeed(view.database, tracer, self.created_at), Collector(self.destination, view.settings.networks)
+        find_key = view.find_business_key if self.includes_business_key else None
+        feed = SpanFeed(view.database, tracer, self.created_at, find_key)
+        return feed, Collector(self.destination, view.settings.networks)
 
 
 def find_tracing(exports: Iterable[Export], cluster: str) -> Tracing | None:

@@ -11,7 +11,7 @@ from flowplane_engine.view.history.large_trees import ON_SHORTENING
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.core.flow.tracing import Tracer
     from flowplane_engine.view.feeds.journal import Position, Subscriber
@@ -47,11 +47,18 @@ class SpanFeed(Feed[Span]):
 
     journal = SpanJournal
 
-    def __init__(self, database: sqlite3.Connection, tracer: Tracer, since: int) -> None:
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        tracer: Tracer,
+        since: int,
+        find_business_key: Callable[[int], str | None] | None,
+    ) -> None:
         """Spans that ended before `since` are left out."""
         self._database = database
         self._tracer = tracer
         self._since = since
+        self._find_business_key = find_business_key
 
     def read(self, position: Position) -> Page[Span]:
         """Begin with the first entry, because those that were sent are deleted."""
@@ -62,4 +69,9 @@ class SpanFeed(Feed[Span]):
             )
             if sent := [str(number) for number, *end in spans.fetchall() if not position.needs_copy(*end)]:
                 self._database.execute(f"DELETE FROM unsent_spans WHERE number IN ({', '.join(sent)})")
-        return Page(replace(position, change=last), read_spans(self._database, self._tracer, last, self._since))
+        found = read_spans(self._database, self._tracer, last, self._since)
+        if self._find_business_key is not None:
+            for span in found:
+                if key := self._find_business_key(int(span.attributes["bpmn.instance.key"])):
+                    span.attributes["bpmn.instance.business_key"] = key
+        return Page(replace(position, change=last), found)

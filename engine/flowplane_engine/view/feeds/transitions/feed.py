@@ -51,7 +51,10 @@ class TransitionFeed(Feed[Transition]):
         includes_variables: bool,
         since: int,
         is_single: bool = False,
+        complete: Callable[[Transition], Transition] = lambda it: it,
     ) -> None:
+        """`complete` adds to each wanted transition."""
+        self._complete = complete
         self._database = database
         self._wants = wants
         self._includes_variables = includes_variables
@@ -90,7 +93,7 @@ class TransitionFeed(Feed[Transition]):
             return None
         transition = read_transition(self._database, note)
         if transition and self._wants(transition):
-            return transition
+            return self._complete(transition)
         return None
 
     def _follow(self, position: Position) -> Iterator[Note]:

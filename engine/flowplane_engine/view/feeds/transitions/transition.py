@@ -42,6 +42,7 @@ class Transition(NamedTuple):
     type: str
     time: int
     members: dict[str, Any]
+    traceparent: str = ""
 
 
 def read_transition(database: sqlite3.Connection, note: Note) -> Transition | None:

@@ -1,0 +1,112 @@
+"""Sources on a real Kafka select records, read them again, and keep their keys and traces on the way out."""
+
+import json
+import time
+
+import pytest
+from flowplane_engine.support.times import to_datetime
+from tests.languages.bpmn.build import end, message, process, service_task, start
+from tests.node.backup.conftest import prefix, store
+from tests.node.backup.store import back_up, restart
+from tests.node.cluster.client import wait_until
+from tests.node.process import NodeProcess
+from tests.node.rest.client import assert_refused
+from tests.view.settings import change
+from tests.view.sources.reading import OPTIONS, SourceClient
+
+__all__ = ["prefix", "store"]
+
+TRACEPARENT = f"00-{'a' * 32}-{'b' * 16}-01"
+ORDERS = process(start("start", message("placed")), service_task("pack"), end(), process_id="orders")
+START_THEN_WAIT = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="shop">
+<message id="m1" name="open7"/><message id="m2" name="paid7"/><process id="seven" isExecutable="true">
+  <startEvent id="start"><messageEventDefinition messageRef="m1"/></startEvent>
+  <sequenceFlow id="flow" sourceRef="start" targetRef="wait"/><receiveTask id="wait" messageRef="m2"/>
+</process></definitions>"""
+
+
+def order(number, kind="placed", **options):
+    return {"value": json.dumps({"type": kind, "n": number}).encode(), "partition": number % 2, **options}
+
+
+def take_numbers(node):
+    return sorted(json.loads(job.variables)["n"] for job in node.take_jobs("pack"))
+
+
+def test_a_source_goes_back_for_what_a_wrong_condition_has_left_out(client, kafka, node):
+    client.deploy(ORDERS)
+    topic, then = kafka.create_topic(3), int(time.time() * 1000) - 60_000
+    kafka.send(topic, *(order(n, timestamp_ms=then + n) for n in range(100, 105)), order(105, "failed"))
+    rule = {"name": "placed", "correlation_key": "data.n", "condition": 'data.type = "palced"'}
+    source = client.add(topic, message=rule, start="earliest")
+    client.wait_for(source, filtered_count=6, skipped_count=0, taken_count=0)
+    change(client, "PATCH", f"sources/{source}", message={"condition": 'data.type = "placed"'})
+    change(client, "POST", "erasures", business_key="103")
+    path, body = f"sources/{source}/rewind", {"to_time": to_datetime(then + 102).isoformat()}
+    assert_refused(client.request("POST", path, json=body), 400, "dry run first")
+    preview = change(client, "POST", path, **body, dry_run=True)
+    assert [preview[f"{it}_count"] for it in ("record", "filtered", "erased")] == [4, 1, 1]
+    assert preview["names"] == [{"name": "placed", "count": 3}]
+    assert "Erased data comes back" in preview["warnings"][0]
+    body["preview_id"] = preview["preview_id"]
+
+    change(client, "POST", path, **body)
+
+    client.wait_for(source, taken_count=3, pending_count=0)
+    assert take_numbers(node) == [102, 103, 104]
+    assert_refused(client.request("POST", path, json=body), 409, "gone back since")
+    assert "rewound_to" in str(client.ask("changes")["items"][0]["differences"])
+
+
+@pytest.mark.timeout(600)
+def test_after_a_restore_each_record_takes_effect_once(tmp_path, kafka, prefix):
+    with NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, SourceClient(node, kafka) as client:
+        client.deploy(ORDERS)
+        topic, later_topic = kafka.create_topic(2), kafka.create_topic(2)
+        source = client.add(topic, message={"name": "placed"}, start="earliest")
+        kafka.send(topic, order(0), order(1))
+        kafka.send(later_topic, order(10))
+        client.wait_for(source, taken_count=2)
+        # An acknowledged change takes the offsets along.
+        change(client, "PATCH", f"sources/{source}", is_paused=False)
+        assert back_up(node, 1) == "done"
+        later = client.add(later_topic, message={"name": "placed"})
+        client.wait_for(later, state="current")
+        kafka.send(topic, order(2), order(3), order(4))
+        kafka.send(later_topic, order(12))
+        client.wait_for(source, taken_count=5)
+        client.wait_for(later, taken_count=1)
+        restart(node, *OPTIONS, *prefix.restoring(1))
+        kafka.send(topic, order(5), order(6))
+        client.wait_for(source, taken_count=7, has_missed_records=True)
+        assert "A restore has taken back" in str(client.ask("stalls"))
+        restart(node, *OPTIONS, *prefix.restoring(1))
+
+        for source_id, count in ((source, 3), (later, 1)):
+            path = f"sources/{source_id}/rewind"
+            preview = change(client, "POST", path, to_backup=True, dry_run=True)
+            assert (preview["record_count"], preview["warnings"]) == (count, [])
+            change(client, "POST", path, to_backup=True, preview_id=preview["preview_id"])
+
+        kafka.send(topic, order(7), order(8))
+        client.wait_for(source, taken_count=12, repeated_count=0, has_missed_records=False)
+        client.wait_for(later, taken_count=2, has_missed_records=False)
+        assert take_numbers(node) == [*range(9), 12]
+
+
+def test_the_business_key_and_the_trace_survive_the_way_in_and_out(client, kafka):
+    url = client.http.base_url.copy_with(path="/engine-rest/deployment/create")
+    assert client.http.post(url, files={"model": ("seven.bpmn", START_THEN_WAIT)}).is_success
+    inbound, outbound = kafka.create_topic(), kafka.create_topic()
+    destination = {"kafka": {"bootstrap_servers": kafka.address, "tls": False}, "topic": outbound}
+    options = {"includes_business_key": True, "includes_trace_context": True, "types": ["instance.completed"]}
+    change(client, "POST", "exports", kind="events", destination=destination, **options)
+    client.add(inbound, message={"name_from": "header.kind", "correlation_key": "key"}, start="earliest")
+
+    for headers in ([("Kind", b"open7"), ("traceparent", TRACEPARENT.encode())], [("Kind", b"paid7")]):
+        kafka.send(inbound, {"value": b"{}", "key": b"order-7", "headers": headers})
+
+    (record,) = wait_until(lambda: kafka.read(outbound))
+    event = json.loads(record.value)
+    assert (event["data"]["business_key"], event["traceparent"]) == ("order-7", TRACEPARENT)
+    assert dict(record.headers)["traceparent"] == TRACEPARENT.encode()
