@@ -8,7 +8,7 @@ from common.errors import Conflict, ControlPlaneError
 from provisioning.errors import OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.changes import change, list_permissions
-from provisioning.workflows.contract import ROUTES, Json
+from provisioning.workflows.contract import ROUTES, Json, max_length
 from provisioning.workflows.promotions import make_deployment
 from provisioning.workflows.reads import query
 from tenants.actor import Actor
@@ -27,8 +27,9 @@ def is_deployment(plan: Json) -> bool:
 
 def read_replaced(actor: Actor, cluster: ClusterDetail, change_id: str) -> Json:
     """Return the body of the deployment that undoes another one. Raises as `query`."""
-    body = make_deployment(query(actor, cluster, f"{_locate(change_id)}/bundle"), {})
-    return body | {"note": f"Undoes the change {change_id}"}
+    bundle = query(actor, cluster, f"{_locate(change_id)}/bundle")
+    versions = ", ".join(f"version {it['version']} of {it['id']}" for it in bundle["files"])
+    return make_deployment(bundle, {}) | {"note": f"Back to {versions}"[: max_length("NewDeployment", "note")]}
 
 
 def undo_change(

@@ -136,7 +136,7 @@ def _read_options(page: ViewPage) -> Json:
     """Files are read in the dialect that they were made for. Those of another cluster keep the one they had there."""
     default = "detect" if page.can_use(Feature.LINKED_MODELS) else ""
     dialect = page.request.POST.get("dialect", default)
-    options = {"dialect": dialect, "note": page.request.POST.get("note", "").strip()}
+    options = {"dialect": dialect, "note": " ".join(page.request.POST.get("note", "").split())}
     return {name: value for name, value in options.items() if value}
 
 
