@@ -91,8 +91,7 @@ class TemporaryNode:
         while True:
             partition.follow_clock()
             await partition.wait_for_disk()
-            due = partition.engine.next_due()
-            if (due is None or due > now) and not partition.engine.state.pages.paced_timers:
+            if (due := partition.engine.next_due()) is None or due > now:
                 return
             await asyncio.sleep(_POLL_SECONDS)
 

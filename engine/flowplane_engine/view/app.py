@@ -106,7 +106,6 @@ class View:
             shared, lambda stalls: holds.explain(stalls, self.follower.progress), self.performance.find_stalls
         )
         self.all_stalls = ClusterStalls(self.stalls, self.follower, self.cells, self.find_stalls, self.refresh_stalls)
-        self._refreshing_stalls = asyncio.Lock()
         self.retention = Retention(store)
         self.key_variables = store.open(Section.BUSINESS_KEYS, KeyVariable)
         self.erasures = Erasures(
@@ -177,9 +176,8 @@ class View:
 
     async def refresh_stalls(self, now: int) -> None:
         """Run the searches behind `find_stalls` as scans. A costly one would otherwise hold up the view's thread."""
-        async with self._refreshing_stalls:
-            await self.stalls.refresh(self.scans, now)
-            await self.monitors.refresh_stalls(self.scans, now)
+        await self.stalls.refresh(self.scans, now)
+        await self.monitors.refresh_stalls(self.scans, now)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck in this cell at this time, the most urgent first. Without one, only what lags."""

@@ -136,8 +136,8 @@ async def _run(view: View, call: ClientRequest) -> Any:
     request = _read_request(view, call, name, checks_etag=route.checks_etag)
     if route.prepare:
         await view.scans.run_steps(route.prepare(request), route.name)
-    if route.reads_stalls(request) if callable(route.reads_stalls) else route.reads_stalls:
-        await view.refresh_stalls(request.now)
+    if route.refresh:
+        await route.refresh(request)
     if route.may_scan:
         return await _finish(view, await request.scan(partial(_call_handler, route)))
     return await _finish(view, _begin(route, request))

@@ -69,6 +69,7 @@ _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 # A shortage that ends within half a minute costs no history.
 _UPKEEPS_BEFORE_EARLY_DELETION: Final = 4
+_NOT_SERVING: Final = "The history is starting or temporarily unavailable. The engine is not affected. Try again soon."
 _NOT_STORED: Final = "The log servers cannot store the change now."
 _UNCONFIRMED: Final = "The engine has not confirmed the request, which may have taken effect. Check it later."
 
@@ -294,12 +295,16 @@ class ViewProcess:
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
+        is_read = request.method == "GET"
         # Two cells on older data would otherwise wait for each other.
         if request.rest_route != messages.MISSED_ERASURES_ROUTE:
-            await self._is_active.wait()
+            try:
+                async with asyncio.timeout(_READ_SECONDS if is_read else None):
+                    await self._is_active.wait()
+            except TimeoutError:
+                return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=_NOT_SERVING, title="UNAVAILABLE")
         view = await self._started
         view.sender_keys.revoke_below(request.revoked_below_version)
-        is_read = request.method == "GET"
         if is_read:
             # A busy node may have used up the time. It withdraws a read for which it no longer waits.
             request.deadline = time.monotonic() + _READ_SECONDS
@@ -366,7 +371,8 @@ class ViewProcess:
         return messages.read_replica(reply) if reply else None
 
     async def _send_command(self, command: Command | messages.AskCell) -> Response:
-        return messages.read_response(await self._channel.request(messages.encode(command)))
+        is_read = isinstance(command, messages.AskCell) and command.request.method == "GET"
+        return messages.read_response(await self._channel.request(messages.encode(command), may_withdraw=is_read))
 
     async def _read_models(self, known: list[int]) -> Models:
         return msgspec.msgpack.decode(await self._channel.request(messages.encode(ReadModels(known))), type=Models)

@@ -1,32 +1,47 @@
-"""A real view that works slowly holds back streams and timers, and fails no read. One that hangs stops nothing."""
+"""A real view that works slowly holds back streams, and fails no read. One that hangs stops nothing."""
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
 
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
+from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.view.client import ViewClient, find_view
 
 SLOW_VIEW = """
-import asyncio, sys
-del sys.argv[1]
-from flowplane_engine.view import __main__ as command
 from flowplane_engine.view.history.follower import Follower
 async def fetch_slowly(follower, partition, after, last):
     await asyncio.sleep(0.25)
     return await follower._fetch(partition, after + 1, 1)
 Follower._fetch_many = fetch_slowly
-command.main()
 """
-PROGRAM = f"""
+ENDLESS_SEARCHES = """
+from flowplane_engine.view import dispatch
+run = dispatch._run
+async def search_for_ever(view, call):
+    if view.cells.own == 1 or call.rest_route != "POST /variables/search":
+        return await run(view, call)
+    try:
+        print("search begun", file=sys.stderr, flush=True)
+        await asyncio.Event().wait()
+    finally:
+        print("search ended", file=sys.stderr, flush=True)
+dispatch._run = search_for_ever
+"""
+NEVER_ACTIVE = """
+from flowplane_engine.view.process import ViewProcess
+ViewProcess._act = lambda *_: asyncio.Event().wait()
+"""
+PROGRAM = """
 import sys
-from flowplane_engine.core.waits import paced_timers
 from flowplane_engine.node.partitions import waiters
 from flowplane_engine.node.view_host import view_child
-paced_timers._MAX_PAUSE_MS = waiters.MAX_YIELD_SECONDS = 10**9
-view_child.python_command = lambda module: [sys.executable, "-c", {SLOW_VIEW!r}, module]
+waiters.MAX_YIELD_SECONDS = 10**9
+view_child.python_command = lambda module: [sys.executable, "-c", {!r}, module]
 from flowplane_engine.__main__ import main
 main()
 """
@@ -34,10 +49,16 @@ main()
 pytestmark = pytest.mark.faults
 
 
+def with_view(change):
+    """Return the program of a node whose view runs this code first."""
+    view = f"import asyncio, sys\ndel sys.argv[1]{change}from flowplane_engine.view.__main__ import main\nmain()"
+    return "-c", PROGRAM.format(view)
+
+
 @pytest.fixture
 def node(tmp_path):
     """A node whose view has 20 s of work left. A timer is about to be due, and a job is ready."""
-    with NodeProcess(tmp_path / "data", "--view", "yes", program=("-c", PROGRAM)) as node:
+    with NodeProcess(tmp_path / "data", "--view", "yes", program=with_view(SLOW_VIEW)) as node:
         node.deploy(
             b.process(b.start(), b.service_task("first"), b.catch("rest", b.timer("PT0.1S")), b.service_task("pay"))
         )
@@ -62,7 +83,7 @@ def wait_for_timer(node):
     wait_until(node.waiting_instances)
 
 
-def test_a_stream_a_timer_and_a_read_wait_for_the_view(node):
+def test_a_stream_and_a_read_wait_for_the_view_but_no_timer_does(node):
     def count_unviewed_after(wait):
         wait(node)
         return node.status()["unviewed_records"]
@@ -73,7 +94,8 @@ def test_a_stream_a_timer_and_a_read_wait_for_the_view(node):
         found = client.post("variables/search")
 
         assert [it["value"] for it in found["items"]] == ["79"]
-        assert max(counts) < 10
+        after_stream, after_timer = counts
+        assert after_stream < 10 < after_timer
 
 
 def test_a_view_that_hangs_stops_neither_and_fails_the_read(node):
@@ -84,3 +106,25 @@ def test_a_view_that_hangs_stops_neither_and_fails_the_read(node):
     assert stream_job(node).type == "ready"
     with ViewClient(node.port) as client:
         assert client.send("POST", "variables/search").status_code == 503
+
+
+def test_a_view_that_reports_but_does_not_serve_fails_the_read(tmp_path):
+    with NodeProcess(tmp_path / "data", "--view", "yes", program=with_view(NEVER_ACTIVE)) as node:
+        node.deploy()
+        wait_until(lambda: node.status()["view"] == "current")
+
+        with ViewClient(node.port) as client:
+            assert client.send("POST", "variables/search").status_code == 503
+
+
+def test_another_cell_ends_a_search_whose_client_has_gone(tmp_path):
+    with Cells(tmp_path, "--view", "yes", program=with_view(ENDLESS_SEARCHES)) as cluster:
+        port = cluster.nodes[0].port
+        with ViewClient(port) as client:
+            client.ask("instances")
+
+        with closing(HTTPConnection("127.0.0.1", port)) as connection:
+            connection.request("POST", "/v2/variables/search", "{}")
+            cluster.wait_until(lambda: "search begun" in cluster.errors())
+
+        wait_until(lambda: "search ended" in cluster.errors(), seconds=60)

@@ -35,7 +35,7 @@ def knowing(*views):
         layout=SimpleNamespace(node_id=0),
         cells=OtherCells(Layout()),
         list_states=list,
-        backpressure=Backpressure(list, OtherCells(Layout())),
+        backpressure=Backpressure(list),
         members=[Member(number, "", 0, view_lag=lag) for number, (_, lag) in enumerate(views)],
         view_report=views[0][0],
         list_peer_views=lambda: {number: report for number, (report, _) in enumerate(views) if number},
@@ -104,17 +104,31 @@ def test_a_message_is_published_at_once_and_only_its_response_waits():
     assert (unread_at_publication, lags) == ([2.0, 0.5], [])
 
 
-def test_jobs_with_a_deadline_do_not_wait():
-    deadline = [b.boundary("late", "pay", b.timer("PT1M")), b.end()]
-    scenario = Scenario(b.process(b.start(), b.service_task("pay"), b.service_task("ship"), deadline))
-    scenario.start()
-    scenario.start()
-    scenario.complete("pay")
-    backpressure = Backpressure(lambda: [scenario.engine.state], OtherCells(Layout()))
+@pytest.mark.parametrize(
+    ("step", "held"),
+    [
+        (b.task("nothing"), ["pay"]),
+        (b.service_task("pay"), []),
+        (b.service_task("any", "=name"), []),
+        (b.task("heard", listeners={"start": "pay"}), []),
+        (b.call("call", "plain"), []),
+        (b.call("call", "=name"), []),
+    ],
+)
+@pytest.mark.parametrize("event", [b.timer("PT1M"), b.signal("go"), b.message("go", '="1"')])
+def test_a_job_type_waits_only_if_no_model_around_it_depends_on_time(monkeypatch, event, step, held):
+    monkeypatch.setattr("flowplane_engine.node.partitions.backpressure._READING_SECONDS", 60)
+    scenario = Scenario(
+        b.process(b.start(), b.service_task("pay"), process_id="plain"),
+        b.process(b.start(), step, b.catch("wait", event), process_id="timed"),
+        b.process(b.start(), b.service_task("ship"), b.call("call", "timed")),
+        checks_each_command=False,
+    )
+    backpressure = Backpressure(lambda: [scenario.engine.state])
 
     backpressure.is_on = lambda: True
 
-    assert [backpressure.holds_jobs(it) for it in ("pay", "ship")] == [False, True]
+    assert list(filter(backpressure.holds_jobs, ("pay", "ship"))) == held
 
 
 def test_a_view_that_does_not_advance_holds_up_nothing(monkeypatch, tmp_path):

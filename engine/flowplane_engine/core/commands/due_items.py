@@ -31,7 +31,6 @@ from flowplane_engine.core.tables.instances import (
     Wait,
 )
 from flowplane_engine.core.waits.held_arrivals import HeldArrivals
-from flowplane_engine.core.waits.paced_timers import PacedTimers
 from flowplane_engine.core.waits.pauses import stands_still
 from flowplane_engine.core.waits.progress import PATIENCE_MS
 
@@ -68,7 +67,6 @@ class DueItems:
         self._turns = catcher.turns
         self._retention = catcher.retention
         self._arrivals = HeldArrivals(tokens, catcher, messages)
-        self._paced = PacedTimers(tokens)
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
@@ -99,8 +97,6 @@ class DueItems:
         state = self._state
         if time := state.due.first:
             yield Task.DUE_TIMES, time
-        if state.pages.paced_timers:
-            yield Task.DUE_TIMES, self._paced.find_next()
         if self._turns.should_raise_format():
             yield Task.FORMAT, state.now
         if expiry := state.attachments.find_due():
@@ -142,7 +138,7 @@ class DueItems:
             if not may_go_on() or (state.signals and state.signals[0].after):
                 break
         if not self._waits_for_memory:
-            first = self._paced.first_due or state.due.first
+            first = state.due.first
             if state.holds:
                 # A loop without a real wait must keep its count while its timer waits for another partition's answer.
                 first = min(first or state.now, state.now - PATIENCE_MS)
@@ -178,15 +174,13 @@ class DueItems:
                 key, _ = ready.popitem(last=False)
                 if key in state.holds:
                     self._run(0, key, is_hold=True)
-            if paced := self._paced.take():
-                self._run(0, paced, is_paced=True)
             if item := self._take_due(has_room=has_room):
                 # The expiry of a kept message says nothing about the timers.
                 processed_until = 0 if item[1] in state.messages else item[0]
                 self._run(*item)
             else:
                 processed_until = 0 if self.housekeeping.is_paused(Task.DUE_TIMES) else state.now
-                if not ready and not paced:
+                if not ready:
                     break
         if processed_until:
             self.housekeeping.run(Task.RETENTION, partial(self._retention.work, processed_until))
@@ -205,13 +199,11 @@ class DueItems:
                 self.housekeeping.pause(Task.FAILED_PAGES if is_of_page else Task.DUE_TIMES)
         return None
 
-    def _run(self, due: int, key: int, *, is_hold: bool = False, is_paced: bool = False) -> None:
+    def _run(self, due: int, key: int, *, is_hold: bool = False) -> None:
         savepoint = take_savepoint(self._tokens)
         try:
             if is_hold:
                 self._continue_hold(key)
-            elif is_paced:
-                self._continue_paced(key)
             elif key == _SIGNAL_KEY:
                 self._catcher.continue_signal()
             elif key in self._state.backlogs:
@@ -238,11 +230,6 @@ class DueItems:
         elif wait is None or hold.step is None or stands_still(self._tokens, wait):
             self._turns.dismiss(key)
 
-    def _continue_paced(self, key: int) -> None:
-        timer = self._state.find_wait(key)
-        if isinstance(timer, Timer) and 0 < timer.due <= self._state.now and not timer.is_held:
-            self._process_wait(timer)
-
     def _process_item(self, key: int, due: int) -> None:
         if key in self._state.messages:
             # The entry may be that of a wait which was rolled back, and whose key the message has now.
@@ -250,11 +237,8 @@ class DueItems:
                 self._messages.expire(self._state.messages[key])
             return
         wait = self._state.waits.get(key)
-        if wait is not None and wait.due == due and not (isinstance(wait, Timer) and self._must_wait(wait)):
+        if wait is not None and wait.due == due and not (isinstance(wait, Timer) and wait.is_held):
             self._process_wait(wait)
-
-    def _must_wait(self, timer: Timer) -> bool:
-        return timer.is_held or self._paced.add(timer)
 
     def _process_wait(self, wait: Wait) -> None:
         key = wait.key

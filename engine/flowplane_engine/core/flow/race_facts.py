@@ -6,7 +6,7 @@ from collections import defaultdict
 from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
 
-from flowplane_engine.languages.bpmn.graph import Behavior, Element, EventType, Process, TimerKind
+from flowplane_engine.languages.bpmn.graph import Behavior, Element, EventType, Process
 
 _PUBLISHED: Final = (EventType.MESSAGE, EventType.SIGNAL)
 _DISRUPTIVE: Final = (EventType.TERMINATE, EventType.ERROR, EventType.ESCALATION, EventType.SIGNAL)
@@ -39,52 +39,6 @@ def find_race_facts(process: Process) -> RaceFacts:
         facts = RaceFacts(any(map(_listens, elements)), frozenset(it.index for it in disruptive), last_joins)
         _facts[process] = facts
     return facts
-
-
-class Outlook(NamedTuple):
-    """What the tokens of one version may still meet. Elements are named by their indexes.
-
-    Attributes:
-        before_timed: the elements that lead to something for which it matters when a token arrives.
-        before_calls: for the id of each called process, the elements that lead to its call.
-    """
-
-    before_timed: frozenset[int]
-    before_calls: dict[str, set[int]]
-
-
-_outlooks: WeakKeyDictionary[Process, Outlook] = WeakKeyDictionary()
-
-
-def find_outlook(process: Process) -> Outlook:
-    """Return the outlook of a version, which is computed once."""
-    if process not in _outlooks:
-        elements = [process.root, *filter(None, process.elements)]
-        predecessors = _find_predecessors(elements)
-
-        def list_before(targets: list[Element]) -> set[int]:
-            before = [source for target in targets for source in predecessors[target] if source is not target]
-            return {it.index for it in _search_back(before, predecessors, stops_at_joins=False)}
-
-        calls: defaultdict[str, list[Element]] = defaultdict(list)
-        for element in elements:
-            if element.call is not None:
-                calls[element.call.process_id.text].append(element)
-        timed = frozenset(list_before(list(filter(_is_timed, elements))))
-        _outlooks[process] = Outlook(timed, {process_id: list_before(it) for process_id, it in calls.items()})
-    return _outlooks[process]
-
-
-def _is_timed(element: Element) -> bool:
-    """Return whether a late token could fare differently here. That holds too if it may go on to unknown elements."""
-    if element.call is not None:
-        return element.call.binding is not None or not element.call.process_id.is_constant
-    event = element.event
-    if event is None:
-        return element.ad_hoc is not None
-    if event.type is EventType.TIMER:
-        return event.timer_kind is not TimerKind.DURATION or not event.timer.is_constant
-    return event.type not in (*_PROPAGATED, EventType.TERMINATE)
 
 
 def _listens(element: Element) -> bool:

@@ -22,9 +22,6 @@ class Host(Protocol):
     def find_common_format(self) -> int:
         """Return the highest data format that all running nodes read."""
 
-    def is_history_behind(self) -> bool:
-        """Return whether work should wait for the view, if waiting does no harm."""
-
 
 @dataclass(slots=True)
 class StaticHost:
@@ -32,7 +29,6 @@ class StaticHost:
 
     other_states: Sequence[State] = ()
     common_format: int = LATEST_FORMAT
-    has_lagging_history: bool = False
 
     def list_states(self, without: int = 0) -> Sequence[State]:
         """Return the other partitions' states, which never include that of the engine which asks."""
@@ -41,7 +37,3 @@ class StaticHost:
     def find_common_format(self) -> int:
         """Return the given format."""
         return self.common_format
-
-    def is_history_behind(self) -> bool:
-        """Return what is given."""
-        return self.has_lagging_history

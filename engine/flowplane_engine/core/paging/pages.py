@@ -5,7 +5,6 @@ The tables hold only the rows in memory. Code that looks a row up there must fir
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from contextlib import contextmanager
 from itertools import islice
 from math import inf
@@ -73,7 +72,6 @@ class Pages:
         loaded_bytes, loaded_pages: the size in memory and the number of all pages that were loaded so far.
         is_intact: false after a failure has left a page neither on disk nor in memory.
         failed_pages: those that could not be loaded. Their due times are passed over until `retry_failed`.
-        paced_timers: due times by key, which are passed over too (`core.waits.paced_timers`).
         pinned: the trees that stay in memory while a snapshot is loaded.
     """
 
@@ -86,9 +84,6 @@ class Pages:
         self.is_intact = True
         self.failed_pages: set[int] = set()
         self.pinned: set[int] = set()
-        self.paced_timers: OrderedDict[int, int] = OrderedDict()
-        # For a group's name in the index, the entry up to which it has only paced timers.
-        self._paced_until: dict[int, tuple[int, int]] = {}
         self._state = state
         # Caches the earliest due entry of each group of waits.
         self._first_due: dict[tuple[str, ...], list[tuple[int, int, int]]] = {}
@@ -152,10 +147,6 @@ class Pages:
         """Write a page whose rows leave memory."""
         entries, tallies = page_rows.describe(page, self._state.processes.read_id)
         self.store.put(page.key, page.kind, page_rows.encode_page(page), entries)
-        if self._paced_until:
-            for name, due, key in entries:
-                if name in self._paced_until and key not in self.paced_timers:
-                    self._paced_until[name] = min(self._paced_until[name], (due, key - 1))
         self._tally(tallies, 1)
 
     def drop(self, page: Page) -> None:
@@ -281,23 +272,9 @@ class Pages:
         self.failed_pages.clear()
         self._first_due.clear()
 
-    def take_paced_timer(self) -> int:
-        """Remove the first of `paced_timers`, and return its key."""
-        key, _ = self.paced_timers.popitem(last=False)
-        if not self.paced_timers:
-            self._paced_until.clear()
-            self._first_due.clear()
-        return key
-
     def _find_loadable(self, name: int) -> list[tuple[int, int, int]]:
-        if name in self._paced_until:
-            first = self.store.find(name, self._paced_until[name], 1)
-        else:
-            first = self._find_first(name, 1)
-        while first and first[0][1] in self.paced_timers:
-            self._paced_until[name] = first[0][:2]
-            first = self.store.find(name, first[0][:2], 1)
-        while first and (first[0][2] in self.failed_pages or first[0][1] in self.paced_timers):
+        first = self._find_first(name, 1)
+        while first and first[0][2] in self.failed_pages:
             first = self.store.find(name, first[0][:2], 1)
         return first
 

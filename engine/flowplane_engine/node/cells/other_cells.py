@@ -22,6 +22,8 @@ logger = logging.getLogger(__name__)
 
 # A link is closed after this many of the observer's own ticks without a message, as with heartbeats within a cell.
 _DEAD_TICKS: Final = 3
+# A node shares this if requests to it can be withdrawn. A release before 1.9.0 would close the link.
+WITHDRAWAL_FACT: Final = "takes withdrawals"
 _REPORT_TOPIC: Final = "report"
 # Tells the nodes of a cell that the link with another of them has ended.
 LOST_LINK_TOPIC: Final = "lost link"
@@ -97,7 +99,9 @@ class OtherCells:
         """Answer the requests on a topic. A handler raises `NotLeader` if it has done nothing."""
         self._handlers[topic] = handler
 
-    async def ask_node(self, node_id: int, topic: str, content: bytes, seconds: float) -> bytes:
+    async def ask_node(
+        self, node_id: int, topic: str, content: bytes, seconds: float, *, may_withdraw: bool = False
+    ) -> bytes:
         """Return the response of a node in another cell.
 
         Raises:
@@ -109,7 +113,7 @@ class OtherCells:
             raise NotLeader
         try:
             async with asyncio.timeout(seconds):
-                response = await link.channel.request(_encode((topic, content)))
+                response = await link.channel.request(_encode((topic, content)), may_withdraw=may_withdraw)
         except (ChannelClosed, TimeoutError):
             raise Unavailable(_UNKNOWN_OUTCOME) from None
         if response == _NOT_DONE:
@@ -124,7 +128,9 @@ class OtherCells:
             raise NotLeader
         return await self.ask_node(self.leaders[partition], topic, content, seconds)
 
-    async def ask_cell(self, cell: int, topic: str, content: bytes, seconds: float) -> bytes:
+    async def ask_cell(
+        self, cell: int, topic: str, content: bytes, seconds: float, *, may_withdraw: bool = False
+    ) -> bytes:
         """Ask a ready node of another cell. Raises as `ask_node`."""
         ready = sorted(node_id for node_id, report in self.reports.items() if report.cell == cell and report.is_ready)
         # A node that hangs loses its partitions sooner than its links.
@@ -132,7 +138,9 @@ class OtherCells:
         nodes = leading or ready
         if not nodes:
             raise NotLeader
-        return await self.ask_node(nodes[self._layout.node_id % len(nodes)], topic, content, seconds)
+        chosen = nodes[self._layout.node_id % len(nodes)]
+        may_withdraw &= WITHDRAWAL_FACT in self.reports[chosen].facts
+        return await self.ask_node(chosen, topic, content, seconds, may_withdraw=may_withdraw)
 
     def tell_all(self, topic: str, content: bytes) -> None:
         """Send a message that needs no response over every link."""

@@ -1,80 +1,97 @@
-"""Tells whether running instances should wait for the view, and which jobs must not (ADR 58)."""
+"""Tells whether workers should wait for the view, and which must not (ADR 58)."""
 
 from __future__ import annotations
 
-import math
 import time
-from itertools import chain, islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-import msgspec
-
-from flowplane_engine.core.waits.rivals import list_rivals_of_end
+from flowplane_engine.languages.bpmn.graph import EventType
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection, Iterable
 
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.core.tables.job_queue import JobQueue
-    from flowplane_engine.node.cells.other_cells import OtherCells
+    from flowplane_engine.languages.bpmn.graph import Process
+    from flowplane_engine.languages.feel import Expression
 
 # However long the lag lasts, a worker or a response waits no longer than this.
 MAX_YIELD_SECONDS: Final = 3.0
-_RACING_FACT: Final = "racing jobs"
-_SEARCH_SECONDS: Final = 0.5
-_SEARCHED_JOBS: Final = 2000
-# A type's next racing job may come at any moment.
-_REMEMBERED_SECONDS: Final = 600.0
-_decode_types = msgspec.msgpack.Decoder(set[str]).decode
+_TIMED: Final = (EventType.TIMER, EventType.MESSAGE, EventType.SIGNAL, EventType.CONDITIONAL)
+_CHECK_SECONDS: Final = 0.1
+# Compiling thousands of versions at once would stall the node.
+_READING_SECONDS: Final = 0.01
+# Stands for a job type or a process id that an expression computes.
+_ANY: Final = None
+
+
+class _Version(NamedTuple):
+    """`process_ids` has its own id, and those that it calls."""
+
+    is_timed: bool
+    process_ids: set[str | None]
+    job_types: set[str | None]
 
 
 class Backpressure:
-    """A job that races a timer, a message or a signal could lose by waiting. So its whole type is exempt.
+    """A late job can change a path wherever time matters. So only the jobs of models without such events wait.
 
     Attributes:
         is_on: tells whether the view lags so much that slower starts are not enough.
     """
 
-    def __init__(self, list_states: Callable[[], Iterable[State]], cells: OtherCells) -> None:
+    def __init__(self, list_states: Callable[[], Iterable[State]]) -> None:
         self.is_on: Callable[[], bool] = lambda: False
         self._list_states = list_states
-        self._cells = cells
-        self._searched_at = -math.inf
-        self._raced_at: dict[str, float] = {}
-        cells.share(_RACING_FACT, lambda: msgspec.msgpack.encode(sorted(self._find_racing()) if self.is_on() else []))
+        self._next_check_at = 0.0
+        self._versions: dict[int, _Version] = {}
+        self._exempt: set[str | None] = set()
 
     def holds_jobs(self, *job_types: str) -> bool:
         """Return whether a worker of these types should get no jobs now."""
         if not self.is_on():
             return False
-        facts = filter(None, (report.facts.get(_RACING_FACT) for report in self._cells.reports.values()))
-        return self._find_racing().union(*map(_decode_types, facts)).isdisjoint(job_types)
+        if time.monotonic() >= self._next_check_at:
+            self._follow_deployments()
+            self._next_check_at = time.monotonic() + _CHECK_SECONDS
+        return not job_types or self._exempt.isdisjoint((_ANY, *job_types))
 
-    def _find_racing(self) -> set[str]:
-        now = time.monotonic()
-        if now - self._searched_at >= _SEARCH_SECONDS:
-            self._searched_at = now
-            self._raced_at = {name: at for name, at in self._raced_at.items() if now - at < _REMEMBERED_SECONDS}
-            queues = [item for state in self._list_states() for item in state.ready_jobs.items()]
-            for job_type, queue in queues:
-                if _has_racing_job(queue, _SEARCHED_JOBS // len(queues)):
-                    self._raced_at[job_type] = now
-            for state in self._list_states():
-                self._raced_at |= dict.fromkeys(_list_racing_on_disk(state), now)
-        return set(self._raced_at)
-
-
-def _has_racing_job(queue: JobQueue, count: int) -> bool:
-    """In a long queue, the first and the last jobs stand for all."""
-    ends = (islice(jobs, count // 2 + 1) for jobs in (queue.values(), reversed(queue.values())))
-    return any(any(list_rivals_of_end(job.owner)) for job in chain.from_iterable(ends))
+    def _follow_deployments(self) -> None:
+        deployed = {key: state.processes for state in self._list_states() for key in state.processes}
+        if deployed.keys() == self._versions.keys():
+            return
+        self._versions = {key: version for key, version in self._versions.items() if key in deployed}
+        self._exempt = {_ANY}
+        deadline = time.thread_time() + _READING_SECONDS
+        for key in deployed.keys() - self._versions.keys():
+            if time.thread_time() > deadline:
+                return
+            self._versions[key] = _describe(deployed[key][key])
+        self._exempt = _list_exempt(self._versions.values())
 
 
-def _list_racing_on_disk(state: State) -> list[str]:
-    """Return the types of the paged jobs whose processes also have paged timers. Loading them would cost too much."""
-    with_timers = {process_id for group in state.pages.count("due") for process_id in group}
-    return [
-        job_type
-        for job_type in state.ready_jobs
-        if not all(map(with_timers.isdisjoint, state.pages.count("jobs", job_type)))
-    ]
+def _describe(process: Process) -> _Version:
+    elements = [process.root, *filter(None, process.elements)]
+    jobs = [it.job for it in elements] + [it.ad_hoc.worker for it in elements if it.ad_hoc]
+    jobs += [job for it in elements for listeners in it.listeners.values() for job in listeners]
+    return _Version(
+        is_timed=any(it.event and it.event.type in _TIMED for it in elements),
+        process_ids={process.id, *(_read_name(it.call.process_id) for it in elements if it.call)},
+        job_types={_read_name(job.type) for job in jobs if job},
+    )
+
+
+def _read_name(expression: Expression) -> str | None:
+    return expression.text if expression.is_constant else _ANY
+
+
+def _list_exempt(versions: Collection[_Version]) -> set[str | None]:
+    """Return the job types of the timed versions, and of all that calls connect with them in either direction."""
+    found = [it for it in versions if it.is_timed]
+    if found and any(_ANY in it.process_ids for it in versions):
+        return {_ANY}
+    count = 0
+    while len(found) > count:
+        count = len(found)
+        process_ids = {process_id for it in found for process_id in it.process_ids}
+        found = [it for it in versions if not process_ids.isdisjoint(it.process_ids)]
+    return {job_type for it in found for job_type in it.job_types}

@@ -120,7 +120,7 @@ class Node(ABC):
             lambda: [(replica.log, replica.snapshotting.viewed_position) for replica in self.replicas.values()],
             capacity.disk,
         )
-        self.backpressure = Backpressure(self.list_states, self.cells)
+        self.backpressure = Backpressure(self.list_states)
         self.ready_jobs.waiters.holds_jobs = self.backpressure.holds_jobs
         capacity.measure_largest = self._measure_largest
         self._folder = folder
@@ -136,10 +136,6 @@ class Node(ABC):
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""
         return [replica.state for replica in self.replicas.values() if replica.id != without]
-
-    def is_history_behind(self) -> bool:
-        """See `Host`."""
-        return self.backpressure.is_on()
 
     def list_peer_defects(self) -> dict[int, Defect]:
         """Return the defects that the other nodes report of the partitions that they lead."""

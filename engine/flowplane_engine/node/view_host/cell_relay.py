@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.node.cells.other_cells import WITHDRAWAL_FACT
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.view_host.event_intake import SEND_AGAIN
 from flowplane_engine.protocol import messages
@@ -49,6 +50,7 @@ class CellRelay:
         self._chooser = CellChooser()
         self._workers: set[tuple[str, str]] = set()
         node.cells.serve(_REQUEST_TOPIC, self._serve)
+        node.cells.share(WITHDRAWAL_FACT, lambda: b"1")
         node.cells.serve(_WORKERS_TOPIC, self._note_workers)
         if self._own_cell == FIRST_CELL:
             node.cells.share(_ATTENTION_FACT, lambda: msgspec.json.encode(read_attention()))
@@ -66,7 +68,9 @@ class CellRelay:
             if cell == self._own_cell:
                 async with asyncio.timeout(seconds):
                     return await self._ask_own(call)
-            content = await self._cells.ask_cell(cell, _REQUEST_TOPIC, messages.encode(call), seconds)
+            content = await self._cells.ask_cell(
+                cell, _REQUEST_TOPIC, messages.encode(call), seconds, may_withdraw=call.method == "GET"
+            )
         except _NO_RESPONSE as error:
             if call.brings_events:
                 detail = f"Cell {cell}, which stores outside events, does not answer. {SEND_AGAIN}"

@@ -162,7 +162,7 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
         may_scan: the handler only reads `request.database` and awaits nothing. If it overruns its turn, it runs again
             in another thread.
         prepare: returns short steps that run before the view's handler, in the view's own thread.
-        reads_stalls: the view brings its stalls up to date before the handler, so that the search can be a scan.
+        refresh: runs after that, and brings up to date what the handler reads, such as the stalls.
         own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
         checks_etag: the handler honours `If-Match`.
         proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
@@ -178,7 +178,7 @@ class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, di
     reveals_secret: bool = False
     may_scan: bool = False
     prepare: Callable[[_Request_contra], Iterable[None]] | None = None
-    reads_stalls: Callable[[_Request_contra], bool] | bool = False
+    refresh: Callable[[_Request_contra], Awaitable[None]] | None = None
     own_body: object = None
     checks_etag: bool = False
     proxy_status: HTTPStatus = HTTPStatus.OK

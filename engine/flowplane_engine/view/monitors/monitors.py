@@ -94,10 +94,10 @@ class Monitors:
         self.definitions.delete(monitor_id)
         self._follow(trackers)
 
-    async def refresh_stalls(self, scans: Scans, now: int) -> None:
-        """Run the searches behind `find_stalls` as scans."""
+    async def refresh_stalls(self, scans: Scans, now: int, monitor_id: str = "") -> None:
+        """Run the searches behind `find_stalls` as scans, by default for all monitors."""
         for tracker in self._list_trackers():
-            if tracker.is_evaluated:
+            if monitor_id in ("", tracker.monitor.id) and tracker.is_evaluated:
                 await tracker.stalls.refresh(scans, tracker.monitor, now)
 
     def find_stalls(self, now: int) -> list[Stall]:

@@ -47,8 +47,12 @@ def _catch_up(request: MonitorRequest) -> Iterator[None]:
             yield
 
 
+async def _refresh_stalls(request: MonitorRequest) -> None:
+    await request.view.monitors.refresh_stalls(request.view.scans, request.now, request.name)
+
+
 # The options of a route that reads a monitor's cases.
-READS_CASES: Final[dict[str, Any]] = {"prepare": _catch_up, "reads_stalls": True, "may_scan": True}
+READS_CASES: Final[dict[str, Any]] = {"prepare": _catch_up, "refresh": _refresh_stalls, "may_scan": True}
 
 
 def find_tracker(request: MonitorRequest, monitor_id: str = "") -> Tracker:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import math
 import time
@@ -85,11 +86,17 @@ class CaseStalls:
         self._baselines = baselines
         self._last = _Result({})
         self._forget_count = 0
+        self._refreshing = asyncio.Lock()
 
     async def refresh(self, scans: Scans, monitor: Monitor, now: int) -> None:
-        """Search again unless the last result is fresh. Only one call may run at a time."""
-        if self._is_fresh(now):
-            return
+        """Search again unless the last result is fresh."""
+        async with self._refreshing:
+            if not self._is_fresh(now):
+                if monitor.processes:
+                    await self._in_engine.refresh(scans, now)
+                await self._refresh(scans, monitor, now)
+
+    async def _refresh(self, scans: Scans, monitor: Monitor, now: int) -> None:
         forget_count = self._forget_count
         result, changes = await scans.run(lambda _: self._search_with_changes(monitor, now), "stalls", math.inf)
 

@@ -66,7 +66,13 @@ class InstanceVariableQuery(PageQuery, kw_only=True):
     search: Annotated[str, about("A part of the name, in upper or lower case.", since="1.8.0")] = ""
 
 
-@route("GET", "instances/{instance_key}", reads_stalls=True)
+async def _refresh_stalls(request: ViewRequest) -> None:
+    """One instance does not wait for a costly search. The alerts repeat that every few seconds."""
+    if not request.view.stalls.is_costly:
+        await request.view.stalls.refresh(request.view.scans, request.now)
+
+
+@route("GET", "instances/{instance_key}", refresh=_refresh_stalls)
 async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
     instance = find_instance(request)

@@ -174,11 +174,12 @@ def _merge_instances(request: ViewRequest, parts: list[Json]) -> Page[schemas.In
     return page
 
 
-def _filters_by_stall(request: ViewRequest) -> bool:
-    return "stall" in request.parameters or any("stuck" in states for states in request.parameters.get("state", ()))
+async def _refresh_stalls(request: ViewRequest) -> None:
+    if "stall" in request.parameters or any("stuck" in states for states in request.parameters.get("state", ())):
+        await request.view.stalls.refresh(request.view.scans, request.now)
 
 
-@route("GET", "instances", merge=_merge_instances, reads_stalls=_filters_by_stall)
+@route("GET", "instances", merge=_merge_instances, refresh=_refresh_stalls)
 def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
     """Search instances."""
     if query.column:

@@ -18,7 +18,13 @@ from flowplane_engine.view.queries.merges import (
 )
 from flowplane_engine.view.queries.processes import LatestVersion, list_latest, merge_processes, read_processes
 from flowplane_engine.view.queries.request import ViewRequest
-from flowplane_engine.view.queries.stall_list import StallPart, describe_stalls, read_stall_part, read_stalls
+from flowplane_engine.view.queries.stall_list import (
+    StallPart,
+    describe_stalls,
+    read_stall_part,
+    read_stalls,
+    refresh_stalls,
+)
 
 if TYPE_CHECKING:
     pass
@@ -69,7 +75,7 @@ async def _merge_overviews(request: ViewRequest, parts: list[_OverviewPart]) -> 
     part_type=_OverviewPart,
     merge=_merge_overviews,
     may_scan=True,
-    reads_stalls=True,
+    refresh=refresh_stalls,
 )
 def get_overview(request: ViewRequest, query: parameters.OverviewQuery) -> schemas.Overview:
     """Read a cluster's figures and its first stalls."""

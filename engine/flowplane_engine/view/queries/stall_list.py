@@ -31,6 +31,11 @@ async def read_stall_part(request: ViewRequest, **_query: object) -> Json:
     return {"report": report, "stuck_count": await request.scan(_count_stuck)}
 
 
+async def refresh_stalls(request: ViewRequest) -> None:
+    """Bring this cell's stalls up to date, also those of monitors."""
+    await request.view.all_stalls.refresh_own(request.now)
+
+
 def _count_stuck(request: ViewRequest) -> int:
     return request.view.stalls.count_instances(request.now)
 
@@ -52,7 +57,13 @@ def _merge_stalls(request: ViewRequest, parts: list[StallPart]) -> schemas.Stall
 
 
 @route(
-    "GET", "stalls", part=read_stall_part, part_type=StallPart, merge=_merge_stalls, may_scan=True, reads_stalls=True
+    "GET",
+    "stalls",
+    part=read_stall_part,
+    part_type=StallPart,
+    merge=_merge_stalls,
+    may_scan=True,
+    refresh=refresh_stalls,
 )
 def list_stalls(request: ViewRequest, query: parameters.StallQuery) -> schemas.Stalls:
     """List what is stuck.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 import time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -63,9 +64,19 @@ class StallFinder:
         self._baselines = Baselines(shared)
         self._last = _Result([])
         self._changes = -1
+        self._refreshing = asyncio.Lock()
+
+    @property
+    def is_costly(self) -> bool:
+        """Whether the last search has needed a scan of some length."""
+        return self._last.needed_scan and self._last.rest_ms > 0
 
     async def refresh(self, scans: Scans, now: int) -> None:
-        """Search again unless the last result is fresh. Only one call may run at a time."""
+        """Search again unless the last result is fresh."""
+        async with self._refreshing:
+            await self._refresh(scans, now)
+
+    async def _refresh(self, scans: Scans, now: int) -> None:
         database = self.shared.database
         while not self._is_fresh(now):
             await scans.run_steps(self.read_new_messages(), "stalls")

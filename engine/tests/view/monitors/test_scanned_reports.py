@@ -100,3 +100,16 @@ def test_a_search_is_repeated_after_an_erasure_during_its_scan(shop, monkeypatch
     overrun_every_turn(shop, monkeypatch, erase)
 
     assert "No money" not in str(shop.ask("stalls"))
+
+
+def test_an_instance_waits_for_no_costly_search(shop, monkeypatch):
+    monkeypatch.setattr("flowplane_engine.view.stalls.finder._COSTLY_MS", -1)
+    finished_scans = []
+    overrun_every_turn(shop, monkeypatch, lambda: finished_scans.append(None))
+    (key,) = shop.keys(state="stuck")
+    finished_scans.clear()
+    shop.wait(60)
+
+    instance = shop.ask(f"instances/{key}")
+
+    assert ([it["reason"] for it in instance["stalls"]], finished_scans) == (["incident"], [])

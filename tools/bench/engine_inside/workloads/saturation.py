@@ -68,7 +68,9 @@ async def _watch_timers(target: Target) -> Figure:
     await for_each(partial(target.start, "timed"), [_ORDER | {"due": due.isoformat()}] * _BACKLOG)
     await asyncio.sleep((due - datetime.now(UTC)).total_seconds())
     result = await _saturate(target, lambda _: asyncio.sleep(1, result=True))
-    return Figure("the longest read while timers fire", result.longest_read, 2, "s", f"{_BACKLOG:,} at once")
+    return Figure(
+        "the longest read while timers fire", result.longest_read, 2, "s", f"{_BACKLOG:,} at once; they are not paced"
+    )
 
 
 async def _prepare(target: Target) -> None:
@@ -77,7 +79,9 @@ async def _prepare(target: Target) -> None:
         "part": [script_task("1 + 1")],
         "busy": [calls],
         "queued": [service_task("first"), calls],
-        "timed": [TIMER, calls],
+        "timed": [TIMER, call("later", for_each_item("[1, 2, 3, 4, 5]"))],
+        # No job waits for the history if calls connect its model with a timer.
+        "later": [script_task("1 + 1")],
     }
     await target.deploy({f"{name}.bpmn": process(name, *steps) for name, steps in models.items()})
     await target.deploy({"rate.dmn": decision_table("rate", ["weight"], [["1"]])})
