@@ -18,7 +18,7 @@ def saturate(monkeypatch):
     monkeypatch.setattr(history_lag, "time", clock)
     monkeypatch.setattr(start_pace, "time", clock)
 
-    def run(view_seconds, state="current", node_seconds=NODE_SECONDS, down_ticks=0):
+    def run(view_seconds, state="current", node_seconds=NODE_SECONDS, down_ticks=0, report_ticks=30):
         started, stored, lags = 0, 0.0, []
         lag = history_lag.HistoryLag(lambda: started)
         pace = start_pace.StartPace(lag.measure_curable)
@@ -33,8 +33,8 @@ def saturate(monkeypatch):
             owed -= used
             if tick >= down_ticks:
                 stored = min(stored + (TICK - used) / view_seconds, started)
-            if tick >= down_ticks and tick % 30 == 0:
-                lag.follow(Stored(state, {1: int(stored)}))
+            if tick >= down_ticks and tick % report_ticks == 0:
+                lag.follow(Stored(state, {1: int(stored)}), started)
             lags.append(lag.measure())
         return started / 30, lags
 
@@ -54,6 +54,10 @@ def test_the_lag_stays_short_at_nearly_the_rate_that_the_view_sustains(saturate,
 )
 def test_a_quick_dead_paused_or_rebuilding_view_slows_no_start(saturate, view_seconds, state):
     assert saturate(view_seconds, state)[0] == 300
+
+
+def test_a_node_that_seldom_gets_to_ask_a_quick_view_slows_no_start(saturate):
+    assert saturate(0.001, report_ticks=300)[0] > 0.9 * 300
 
 
 def test_a_view_that_hangs_slows_starts_for_four_seconds(saturate):

@@ -16,6 +16,8 @@ STUCK_SECONDS: Final = 5.0
 _MIN_SPACING_SECONDS: Final = 0.05
 # The marks get sparser as the lag grows, so that a view which never returns costs little memory.
 _PRECISION: Final = 0.01
+# The lag of a view that keeps up counts as this at most, which paces nothing.
+_USUAL_SECONDS: Final = 0.5
 
 
 class HistoryLag:
@@ -31,13 +33,20 @@ class HistoryLag:
         self._position = 0
         self._is_following = False
         self._advanced_at = 0.0
+        self._told_ends = 0
+        self._keeps_up = False
 
-    def follow(self, stored: Stored) -> None:
-        """Take a report of the view, or an empty one when its process has ended."""
+    def follow(self, stored: Stored, told_ends: int = 0) -> None:
+        """Take a report of the view, or an empty one when its process has ended.
+
+        `told_ends` is the sum of the positions that the node has sent with its question.
+        """
         self._is_following = stored.state in ("current", "behind")
         if stored.positions and sum(stored.positions.values()) != self._position:
             self._position = sum(stored.positions.values())
             self._advanced_at = time.monotonic()
+        self._keeps_up = 0 < self._told_ends <= self._position
+        self._told_ends = told_ends
 
     def measure(self) -> float:
         """Return the lag in seconds. A record's age counts from the first call after it was written."""
@@ -59,4 +68,7 @@ class HistoryLag:
         is_stuck = min(seconds, time.monotonic() - self._advanced_at) > STUCK_SECONDS
         if is_stuck or not self._is_following:
             return 0.0
+        if self._keeps_up:
+            # It has all that it knew of. The node itself was too busy to tell it more, or to hear of its progress.
+            return min(seconds, _USUAL_SECONDS)
         return seconds

@@ -386,7 +386,7 @@ class ViewChild:
         progress = self._describe_progress()
         self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
         self._answered_at = time.monotonic()
-        self.lag.follow(self.stored)
+        self.lag.follow(self.stored, sum(log.last for log in progress.logs.values()))
         if progress.awaits_erasures:
             self.follow_erasures()
             self.has_news.set()

@@ -65,7 +65,9 @@ def main() -> None:
             bench = Bench(options.program, options.baseline, Path(folder), options.postgres)
             with parts.measuring(name):
                 uvloop.run(_collect(PARTS[name](bench), figures))
-        faults += [f"FAULT in {name}: {fault} ({count} times)" for fault, count in bench.faults.items()]
+        for fault, count in bench.faults.items():
+            faults.append(f"FAULT in {name}: {fault} ({count} times)")
+            print(faults[-1], file=sys.stderr, flush=True)
     print(table(figures), f"faults: {len(faults)}", *faults, sep="\n")
     parts.exit_if_failed()
     if faults:

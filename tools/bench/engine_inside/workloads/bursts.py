@@ -99,4 +99,11 @@ async def _deploy(target: Target) -> None:
     files = [{"tariff.dmn": make_tariff(f"tariff{number}", 1000)} for number in range(2 * _BURST)]
     tasks = [models.script_task(f"amount + {number}") for number in range(500)]
     files[::2] = [{"long.bpmn": models.process(f"long{number}", *tasks)} for number in range(_BURST)]
-    await for_each(target.deploy, files)
+
+    async def deploy(file: dict[str, str]) -> None:
+        try:
+            await target.deploy(file)
+        except RuntimeError as refusal:
+            target.note_failure(str(refusal))
+
+    await for_each(deploy, files)

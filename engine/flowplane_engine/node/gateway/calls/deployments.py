@@ -98,10 +98,10 @@ class DeploymentCalls:
         tables = [(name, xml) for name, xml in files if b"decisionTable>" in xml and xml not in known]
         if not tables:
             return {}
-        if sum(len(xml) for _, xml in tables) <= _MAX_BYTES_IN_TURN:
-            await self._partition.take_turn("check of tables")
-            return check_decisions(tables, choice)
         async with self._checking:
+            if sum(len(xml) for _, xml in tables) <= _MAX_BYTES_IN_TURN:
+                await self._partition.take_turn("check of tables")
+                return check_decisions(tables, choice)
             return await asyncio.to_thread(check_decisions, tables, choice)
 
 
