@@ -77,9 +77,14 @@ def list_findings(preview: dict[str, Any], kind: str) -> list[str]:
 
 def preview_retry(client: Client, cluster_id: str, **filters: Any) -> Change:
     """Preview a retry of incidents, which takes only the instances that were counted."""
-    # An empty value goes to the server, which refuses it. Dropping it would widen the retry.
+    return preview_repair(client, cluster_id, {"type": "retry"}, **{"state": "incident", **filters})
+
+
+def preview_repair(client: Client, cluster_id: str, action: dict[str, Any], **filters: Any) -> Change:
+    """Preview any batch operation, which takes only the instances that were counted."""
+    # An empty value goes to the server, which refuses it. Dropping it would widen the selection.
     given = {name: value for name, value in filters.items() if value is not None}
-    body = {"action": {"type": "retry"}, "filter": {"state": "incident", **given}}
+    body = {"action": action, "filter": given}
     preview = client.start_repair(cluster_id=cluster_id, body=body, dry_run=True)
     body |= {"preview_id": preview.pop("preview_id"), "max_instances": preview["instance_count"]}
     return Change(preview, partial(client.send, "start_repair", cluster_id=cluster_id, body=body))

@@ -109,6 +109,10 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             stall["url"] = page.url("instances", **held)
             if stall["reason"] == "incident" and not stall.get("is_mixed"):
                 stall["retry_url"] = page.url("repair_new", "retry", element=stall["element_id"], **held)
+            if stall.get("next_attempt_at"):
+                stall["retry_now_url"] = page.url("repair_new", "retry_now", element=stall["element_id"], **held)
+            if stall["reason"] == "suspended":
+                stall["resume_url"] = page.url("repair_new", "resume", **held)
             if stall["reason"] == "overdue_timer" and stall["subject"] == "held":
                 stall["release_url"] = page.url(
                     "release_timers", process=stall["process_id"], element=stall["element_id"]
@@ -116,6 +120,8 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             if stall["reason"] == "overdue_task" and Permission.TASKS_MANAGE in page.actor.permissions:
                 place = {"process": stall["process_id"], "element": stall["element_id"]}
                 stall["url"] = page.url("tasks", list="all", due="overdue", sort="due", **place)
+        elif stall["reason"] == "suspended":
+            stall["url"] = page.url("jobs", type=stall["subject"])
         elif stall["reason"] == "unmatched_message":
             stall["url"] = page.url("messages", name=stall["subject"])
     return stalls

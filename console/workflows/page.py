@@ -118,6 +118,7 @@ class ViewPage:
             "has_erasures": supports(self.cluster.situation.release, Feature.ERASURES),
             "has_performance": self.can_use(Feature.PERFORMANCE),
             "has_change_log": self.can_use(Feature.CHANGE_LOG),
+            "has_suspensions": self.can_use(Feature.SUSPENSIONS),
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",

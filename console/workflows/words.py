@@ -14,6 +14,7 @@ STATES = {
         "active": ("runs", "Running"),
         "incident": ("stops", "Incident"),
         "stuck": ("waits", "Stuck"),
+        "suspended": ("waits", "Suspended"),
         "completed": ("done", "Completed"),
         "canceled": ("", "Cancelled"),
         "unknown": ("", "Ended"),
@@ -68,6 +69,10 @@ REPAIR_TITLES = {
     "move": "Move",
     "migrate": "Migration",
     "modify": "Modification",
+    "suspend": "Suspension",
+    "resume": "Resumption",
+    "retry_now": "Immediate retry",
+    "move_timer": "Timer change",
     "delete": "Deletion",
     "delete_evaluation": "Decision deletion",
 }
@@ -103,6 +108,8 @@ def describe_condition(condition: VariableCondition) -> str:
 
 def instance_state(instance: Json) -> str:
     """Return an instance's state, which tells running ones apart by what holds them."""
+    if instance.get("suspended_at"):
+        return "suspended"
     if instance["incident_count"]:
         return "incident"
     return (
@@ -118,6 +125,8 @@ def token_mark(token: Json) -> str:
         return "stops" if cause["incidents"] else "waits"
     if token["incidents"] or token["stall_id"]:
         return "stops" if token["incidents"] else "waits"
+    if token.get("is_suspended"):
+        return ""
     return "runs" if any(wait["state"] == "activated" for wait in token["waits"]) else "moves"
 
 
@@ -128,6 +137,8 @@ def token_reason(token: Json) -> str:
     cause = _find_cause(token)
     if cause and cause["incidents"]:
         return f"{headline(cause['incidents'][0]['message'])} (at {_describe_place(cause)})"
+    if token.get("is_suspended"):
+        return "Suspended"
     if token.get("is_held") and token_mark(token) != "runs":
         return "Stands still: its process is paused, or the instance was stopped at a limit"
     if cause:

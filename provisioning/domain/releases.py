@@ -65,6 +65,7 @@ class Feature(Enum):
     REPLICA_REBUILD = auto()  # a node with damaged files rebuilds itself from its majority
     CHANGE_LOG = auto()  # it logs deployments and changes of settings, and knows where files come from
     SOURCE_REWINDS = auto()  # a Kafka source can go back to a time, or to the offsets of a restored backup
+    SUSPENSIONS = auto()  # also immediate retries, moved timers, paused job types and limits by the minute
     LOAD_FIGURES = auto()  # its nodes measure their load, and name their bottleneck
     RESTORE_LOSSES = auto()  # a restore counts all history and events that it could not bring back
     SEALING_KEY_FILE = auto()  # it reads new sealing keys while it runs, and reports which it needs
@@ -165,6 +166,7 @@ TABLE = (
             Feature.TASK_QUEUES,
             Feature.LIVE_REVOCATION,
             Feature.REPLICA_REBUILD,
+            Feature.SUSPENSIONS,
             Feature.LOAD_FIGURES,
             Feature.RESTORE_LOSSES,
             Feature.SEALING_KEY_FILE,

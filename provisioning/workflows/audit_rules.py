@@ -12,11 +12,11 @@ from datetime import timedelta
 from typing import NamedTuple
 
 from common.errors import NotFound
-from provisioning.workflows.contract import Json
+from provisioning.workflows.contract import Json, members_of
 from tenants.audit import Changes
 from tenants.roles import Permission
 
-_REPAIR_TYPES = ("retry", "cancel", "set_variables", "move", "migrate")
+_REPAIR_TYPES = members_of("RepairAction")["type"]["enum"]
 _REPAIR_COUNTS = ("pending_count", "succeeded_count", "failed_count", "skipped_count")
 _GENERATED_IDS = {
     "webhook": "wh_[0-9a-f]{16}",

@@ -23,6 +23,7 @@ from provisioning.workflows.earlier_releases import (
     channels_refusal,
     check_members,
     check_precondition,
+    check_repair_type,
     complete_dry_run,
     kind_refusal,
     report_refusal,
@@ -62,7 +63,16 @@ def change(
         policy.enforce(channels_refusal(cluster))
     if operation == "deploy_models" and content.get("separately"):
         policy.enforce(report_refusal(cluster))
-    if operation in ("start_repair", "change_task", "complete_task", "start_instance", "deploy_models"):
+    if operation == "start_repair":
+        check_repair_type(cluster, content["action"]["type"])
+    if operation in (
+        "start_repair",
+        "set_job_limit",
+        "change_task",
+        "complete_task",
+        "start_instance",
+        "deploy_models",
+    ):
         check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
     if operation == "deploy_models":
         for file in content["files"]:

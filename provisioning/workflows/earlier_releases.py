@@ -54,6 +54,19 @@ def report_refusal(cluster: ClusterDetail) -> NoView | None:
     return policy.release_refusal(cluster.situation.release, since, "has no migration report")
 
 
+def check_repair_type(cluster: ClusterDetail, kind: str) -> None:
+    """Refuse a kind of repair that the release lacks."""
+    lack = {
+        "suspend": "cannot suspend an instance",
+        "resume": "has no suspended instances",
+        "retry_now": "cannot retry a job before its next attempt",
+        "move_timer": "cannot move a timer",
+    }.get(kind)
+    if lack:
+        since = members_of("RepairAction")["wait_key"]["since"]
+        policy.enforce(policy.release_refusal(cluster.situation.release, since, lack))
+
+
 def check_members(cluster: ClusterDetail, request: str, given: Json) -> None:
     """Refuse a member that the release lacks. The engine would only say that it does not know the member."""
     for name, member in members_of(request).items():

@@ -134,6 +134,13 @@ def run_a_process(flowctl, folder):
     problem = flowctl("problems orders --json")[0]["id"]
     assert flowctl(f"retry orders --problem {problem} --yes --json")["succeeded_count"] == 1
     assert flowctl("retry orders --json")["succeeded_count"] == 0
+    flowctl("suspend orders --yes", 2)
+    flowctl("move-timer orders late --by soon", 2)
+    for command in ("retry-now orders --job-type none", "move-timer orders none --by -2h"):
+        assert flowctl(f"{command} --json")["succeeded_count"] == 0
+    key = flowctl("api list_instances cluster_id=orders state=active --json")["items"][0]["key"]
+    for command in ("suspend", "resume"):
+        assert flowctl(f"{command} orders --instance {key} --yes --json")["succeeded_count"] == 1
     return key
 
 

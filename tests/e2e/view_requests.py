@@ -89,6 +89,9 @@ CONSOLE_PAGES = (
     "messages?name={message_name}",
     "repairs",
     "repairs/new/cancel?process={process_id}",
+    "repairs/new/retry_now?job_type={job_type}",
+    "repairs/new/move_timer?process={process_id}&timer={request_text}",
+    "repairs/new/suspend?instance={instance_key}",
     "repairs/new/cancel?variable=order.customer%3D{variable}&key={instance_key}",
     "attention?message={request_text}",
     "instances/{instance_key}?search={request_text}",
@@ -223,6 +226,10 @@ class ViewRequests:
         computed["action"]["expected_versions"] = {self.instance_key: text}
         self.expect(409, "POST", "repairs", computed)
         assert self._run({"action": {"type": "retry", "element": text}, **selected})["skipped_count"] == 1
+        for action in ({"type": "retry_now", "job_type": text}, {"type": "move_timer", "element": text, "by_ms": 1}):
+            assert self._run({"action": action, **selected})["skipped_count"] == 1
+        for kind in ("suspend", "resume"):
+            assert self._run({"action": {"type": kind}, "filter": wanted})["succeeded_count"] == 1
         move = {"type": "move", "source": self._failed_element(), "target": text}
         assert self._run({"action": move, **selected})["failed_count"] == 1
         migration = {"type": "migrate", "definition_key": 1, "elements": {text: text}, "renew": [text]}
@@ -354,7 +361,8 @@ class ViewRequests:
         self._request_erasure(200, "erasures?dry_run=true", {"documents": [text]})
         self.expect(400, "PATCH", "limits", {"chain_steps": text})
         self.expect(200, "POST", "job-limits", {"type": text, "concurrent_jobs": 1})
-        assert self.submit("job-limit?type={request_text}", jobs_per_second="2")
+        assert self.submit("job-limit?type={request_text}", jobs_per_minute="2")
+        assert self.submit("job-limit?type={request_text}", pause="yes")
         self.expect(200, "POST", "job-limits/deletion", {"type": text})
         self.expect(200, "POST", "cluster-variables", {"name": text, "value": f'"{text}"'})
         assert self.submit("cluster-variables/edit?name={request_text}", value=f'["{text}"]', expected_version="any")

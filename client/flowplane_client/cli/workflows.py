@@ -9,10 +9,10 @@ from typing import Any
 
 import click
 
-from flowplane_client.changes import list_findings, preview_deployment, preview_retry
+from flowplane_client.changes import list_findings, preview_deployment
 from flowplane_client.cli import common, output
 from flowplane_client.cli.common import cluster_argument, get_client
-from flowplane_client.errors import InvalidRequest, OperationFailed
+from flowplane_client.errors import InvalidRequest
 from flowplane_client.migration_report import MODEL_SUFFIXES, make_report
 from flowplane_client.transport import read_content
 
@@ -123,31 +123,3 @@ def problems(cluster: str) -> None:
     fields = "problem=summary id process=process_id count since=since_at why=explanation advice"
     lines = [line for each in found for line in (" ", *output.format_fields(each, fields))]
     output.print_result(found, lines[1:] or ["No problems."])
-
-
-@click.command()
-@cluster_argument
-@click.option("--problem", "stall", metavar="ID", help="Only the problem with this id from `flowctl problems`.")
-@click.option("--process", metavar="ID", help="Only this process.")
-@click.option("--instance", multiple=True, metavar="KEY", help="Only this instance.")
-@click.option("--message", help="Only incidents whose message contains this.")
-@common.change_options
-def retry(cluster: str, instance: tuple[str, ...], **filters: Any) -> None:
-    """Retry the instances that have an incident."""
-    client = get_client()
-    cluster_id = client.find_cluster_id(cluster)
-    change = preview_retry(client, cluster_id, key=instance or None, **filters)
-    count, samples = change.preview["instance_count"], change.preview["samples"]
-    table = output.format_table(samples, "sample=key process=process_id business_key") if samples else ()
-    common.show_preview(change, [f"Instances to retry: {count}", *table, *change.preview.get("warnings", ())])
-    if not count:
-        counts = {f"{name}_count": 0 for name in ("succeeded", "failed", "skipped", "pending")}
-        output.print_result({"id": None, "state": "done", **counts}, [])
-        return
-    common.confirm("Retry them?")
-    try:
-        result = common.follow(change.send())
-    except OperationFailed as error:
-        details = f"flowctl api list_outcomes cluster_id={cluster_id} repair_id={error.problem['operation']['id']}"
-        raise OperationFailed(f"{error} `{details}` has the reasons.", error.problem) from None
-    output.print_result(result, output.format_fields(result, "id state succeeded_count skipped_count"))

@@ -20,6 +20,8 @@ _STATES = {
     "active": "Open",
     "incident": "Incident",
     "stuck": "Stuck",
+    "retrying": "Waits for a retry",
+    "suspended": "Suspended",
     "ended": "Ended",
     "completed": "Completed",
     "canceled": "Cancelled",
@@ -38,6 +40,8 @@ _LABELS = {
     "process": "Process {}",
     "definition": "One version",
     "element": "At the step {}",
+    "job_type": "With a job of the type “{}”",
+    "timer": "Waits for the timer {}",
     "root": "Instance {} and those it calls",
     "business_key": "The business key is “{}”",
     "message": "An incident’s message contains “{}”",
@@ -49,7 +53,9 @@ _RANGE = {"started_after": "Started from {}", "started_before": "Started before 
 _DURATIONS = {"longer_than": "started_before", "shorter_than": "started_after"}
 _SORTS = {"": "Newest first", "longest": "Longest first", "shortest": "Shortest first"}
 _LISTS = ("variable", "key", "incident")
-RUNNING_STATES = ("active", "incident", "stuck")
+# The states that the view takes as `waits_for`.
+_AWAITED = {"retrying": "retry", "suspended": "resumption"}
+RUNNING_STATES = ("active", "incident", "stuck", *_AWAITED)
 
 
 class InstanceFilterForm(forms.Form):
@@ -64,6 +70,8 @@ class InstanceFilterForm(forms.Form):
     element = forms.CharField(required=False)
     stall = forms.CharField(required=False)
     root = forms.CharField(required=False)
+    job_type = forms.CharField(required=False, strip=False)
+    timer = forms.CharField(required=False)
     message = forms.CharField(required=False)
     business_key = forms.CharField(required=False)
     started_after = forms.CharField(required=False)
@@ -156,6 +164,8 @@ class InstanceFilterForm(forms.Form):
                 wanted[f"{name}_ms"] = str(duration)
         if wanted["state"] == "all":
             del wanted["state"]
+        elif wanted["state"] in _AWAITED:
+            wanted |= {"state": "active", "waits_for": _AWAITED[wanted["state"]]}
         if period := _PERIODS.get(wanted.pop("started", "")):
             limits.append((period[1], now - period[2]))
         times = dict(self.times)

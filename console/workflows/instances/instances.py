@@ -178,7 +178,9 @@ def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]
         found = page.query_part(
             "instances", **form.to_filter(timezone.now()), **form.order, cursor=cursor, column=columns
         )
-    actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
+    actions = ["retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel"]
+    if page.can_use(Feature.SUSPENSIONS):
+        actions += ["retry_now", "move_timer", "suspend", "resume"]
     can_repair = wanted["state"] in RUNNING_STATES and found["items"]
     repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}
     # The selected rows take the place of `key`.

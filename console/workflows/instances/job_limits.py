@@ -1,4 +1,4 @@
-"""Sets and removes the limit of a job type. The page of jobs shows the limits."""
+"""Sets and removes the limit of a job type, which can also pause it. The page of jobs shows the limits."""
 
 from __future__ import annotations
 
@@ -48,6 +48,16 @@ class JobLimitForm(forms.Form):
         help_text="All workers together get at most this many jobs within any second. Leave it empty for any number.",
         required=False,
     )
+    jobs_per_minute = CountField(
+        _MEMBERS["jobs_per_minute"],
+        "jobs?|/min",
+        label="Jobs a minute",
+        help_text="For a slower rate, give this instead of the jobs a second.",
+        required=False,
+    )
+    is_paused = forms.BooleanField(
+        label="Pause this job type", help_text="Workers get none of its jobs until you resume it.", required=False
+    )
 
 
 def add_limits(page: ViewPage, types: list[Json]) -> Json:
@@ -72,19 +82,28 @@ def edit(page: ViewPage) -> HttpResponse:
     request = page.request
     job_type = request.GET.get("type", "")
     stored = next((it for it in page.query("job-limits")["items"] if it["type"] == job_type), None)
+    if "pause" in request.POST:
+        is_paused = request.POST["pause"] == "yes"
+        # A colleague may have resumed the job type already.
+        if stored or is_paused:
+            _save(page, (stored or {"type": job_type}) | {"is_paused": is_paused}, stored)
+        messages.success(request, "The job type is paused." if is_paused else "The job type is resumed.")
+        return redirect(page.url("jobs"))
     if "remove" in request.POST:
         page.change("delete_job_limit", body={"type": job_type})
         messages.success(request, "The job limit was removed.")
         return redirect(page.url("jobs"))
     form = JobLimitForm(request.POST if request.method == "POST" else None, initial=stored or {"type": job_type})
     form.fields["type"].disabled = bool(job_type)
+    if not page.can_use(Feature.SUSPENSIONS):
+        del form.fields["jobs_per_minute"], form.fields["is_paused"]
     known = page.query_part("job-types")
     types = [it["type"] for it in known["items"]]
     if form.is_valid():
         # The field strips spaces, which may belong to a type that came from a link.
         job_type = job_type or form.cleaned_data["type"]
         try:
-            page.change("set_job_limit", body=form.cleaned_data | {"type": job_type})
+            _save(page, form.cleaned_data | {"type": job_type}, stored)
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -94,3 +113,10 @@ def edit(page: ViewPage) -> HttpResponse:
                 messages.warning(request, _UNKNOWN_TYPE)
             return redirect(page.url("jobs"))
     return page.render("job_limit", {"form": form, "stored": stored, "types": types}, status_of(form))
+
+
+def _save(page: ViewPage, limit: Json, stored: Json | None) -> None:
+    """Ending a pause removes a limit that has no numbers."""
+    body = {name: limit[name] for name in _MEMBERS if limit.get(name)}
+    is_removed = body.keys() == {"type"} and stored and stored.get("is_paused")
+    page.change("delete_job_limit" if is_removed else "set_job_limit", body=body)

@@ -13,6 +13,7 @@ from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
 from console.workflows.manual_actions.run_forms import JobErrorForm, JobFailureForm, RunForm, StepResultForm
 from console.workflows.page import Json, ViewPage, view_page
+from provisioning.domain.releases import Feature
 from tenants.roles import Permission
 
 
@@ -85,8 +86,23 @@ def list_waiting_steps(page: ViewPage, instance: Json) -> Json:
         return {}
     found = page.query_part("instances", instance["key"], "waits")
     for step in found["items"]:
-        step["actions"] = _link_actions(page, step, instance["key"])
+        step["actions"] = _link_repairs(page, step)
+        if not instance.get("suspended_at") or step["kind"] == "condition":
+            actions = _link_actions(page, step, instance["key"])
+            # The first action is the suggested one, and completing a failed job would skip its work.
+            step["actions"] = step["actions"] + actions if step["kind"] == "job" else actions + step["actions"]
     return found
+
+
+def _link_repairs(page: ViewPage, step: Json) -> list[tuple[str, str]]:
+    if not page.can_use(Feature.SUSPENSIONS):
+        return []
+    place = {"instance": step["instance_key"], "wait_key": step["key"]}
+    if step["state"] == "retrying":
+        return [("Retry now", page.url("repair_new", "retry_now", **place))]
+    if step["kind"] == "timer":
+        return [("Move timer", page.url("repair_new", "move_timer", **place, timer=step["element_id"]))]
+    return []
 
 
 def _link_actions(page: ViewPage, step: Json, shown_instance: str) -> list[tuple[str, str]]:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from datetime import UTC, tzinfo
 from typing import Any, ClassVar
 from urllib.parse import parse_qsl
 
 from django import forms
 from django.http import QueryDict
+from django.utils import timezone
 
+from console.times import UnreadableTime, parse_time
+from console.workflows.durations import DurationField
 from console.workflows.page import Json
 from console.workflows.typed_variables import refuse_ambiguous_json
 from console.workflows.values import InexactNumber, parse_value
@@ -31,11 +35,12 @@ class RepairChoices:
 
 
 class RepairForm(forms.Form):
-    """A repair's settings. In `title`, {} stands for the instances."""
+    """A repair's settings. In `title`, {} stands for the instances. It is only for those that match `waits_for`."""
 
     title: ClassVar[str]
     effect: ClassVar[str]
     needs_process: ClassVar[bool] = False
+    waits_for: ClassVar[str] = ""
 
     # The repair takes the instances that had started when the page counted them, and no more than it has shown.
     counted_at = forms.DateTimeField(widget=forms.HiddenInput, required=False)
@@ -163,6 +168,83 @@ class CancelForm(RepairForm):
     effect = "All open steps, jobs and called instances end at once. Nothing is compensated, and you cannot undo this."
 
 
+class SuspendForm(RepairForm):
+    """Suspends instances."""
+
+    title = "Suspend {}"
+    effect = (
+        "A suspended instance stands still, together with its callers and all that they have called. Its messages and "
+        "signals are kept up to a limit. Results of jobs and tasks are refused, so a job that a worker has now may run "
+        "again later. Timers keep their due times, and fire after you resume it."
+    )
+
+
+class ResumeForm(RepairForm):
+    """Ends suspensions."""
+
+    title = "Resume {}"
+    effect = (
+        "A resumed instance takes its kept messages and signals and its overdue timers in the order of their times. "
+        "To keep an overdue timer from firing, move it first."
+    )
+    waits_for = "resumption"
+
+
+class RetryNowForm(RepairForm):
+    """Ends the wait after a failure."""
+
+    title = "Retry {} now"
+    effect = "Workers can take the failed jobs now, instead of at their next attempt. Each keeps its remaining retries."
+    waits_for = "retry"
+
+    element = forms.CharField(widget=forms.HiddenInput, required=False)
+    job_type = forms.CharField(widget=forms.HiddenInput, required=False, strip=False)
+    wait_key = forms.CharField(widget=forms.HiddenInput, required=False)
+
+
+class MoveTimerForm(RepairForm):
+    """Gives timers another due time."""
+
+    title = "Move a timer of {}"
+    effect = "The timer fires at its new time, or at once if that has passed. Fill in one of the three times."
+    waits_for = "timer"
+
+    wait_key = forms.CharField(widget=forms.HiddenInput, required=False)
+    timer = forms.ChoiceField(label="Timer")
+    later = DurationField(label="Later by", required=False, help_text="Such as 90 s, 2 h 30 min or 3 days.")
+    earlier = DurationField(label="Earlier by", required=False)
+    due_at = forms.CharField(label="New due time", required=False, widget=forms.TextInput({"type": "datetime-local"}))
+    _zone: tzinfo = UTC
+
+    def offer_timers(self, timers: list[Json], zone: tzinfo) -> None:
+        """Offer the elements of these timers, and read a due time in the reader's zone."""
+        self._zone = zone
+        self.fields["due_at"].help_text = f"In the time zone {zone}."
+        names = {timer["element_id"]: timer["element_name"] for timer in timers}
+        uses = list(names.values())
+        options = [(it, name if uses.count(name) == 1 else f"{name} ({it})") for it, name in names.items()]
+        choice = self.fields["timer"]
+        assert isinstance(choice, forms.ChoiceField)
+        choice.choices = options if len(options) == 1 else [("", "Choose one"), *options]
+
+    def clean_due_at(self) -> str:
+        """Give the time its offset."""
+        text = self.cleaned_data["due_at"]
+        try:
+            return parse_time(text, timezone.now(), self._zone).isoformat() if text else ""
+        except UnreadableTime as error:
+            raise forms.ValidationError(str(error)) from None
+
+    def clean(self) -> dict[str, Any]:
+        """Turn the fields into the members of the action."""
+        values = self.cleaned_data
+        later, earlier = values.pop("later", None) or 0, values.pop("earlier", None) or 0
+        if not self.errors and sum(map(bool, (later, earlier, values["due_at"]))) != 1:
+            self.add_error(None, "Fill in exactly one of “Later by”, “Earlier by” and “New due time”.")
+        values["element"] = values.pop("timer", "")
+        return values | {"by_ms": later - earlier}
+
+
 class MoveForm(RepairForm):
     """Moves tokens."""
 
@@ -253,4 +335,8 @@ FORMS: dict[str, type[RepairForm]] = {
     "cancel": CancelForm,
     "move": MoveForm,
     "migrate": MigrateForm,
+    "suspend": SuspendForm,
+    "resume": ResumeForm,
+    "retry_now": RetryNowForm,
+    "move_timer": MoveTimerForm,
 }

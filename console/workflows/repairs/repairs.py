@@ -18,11 +18,19 @@ from console.workflows.instances.business_keys import find_other_spelling, list_
 from console.workflows.instances.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.repairs.migration_review import review_migration
-from console.workflows.repairs.repair_forms import FORMS, MigrateForm, RepairChoices, RepairForm, VariableForm
+from console.workflows.repairs.repair_forms import (
+    FORMS,
+    MigrateForm,
+    MoveTimerForm,
+    RepairChoices,
+    RepairForm,
+    VariableForm,
+)
 from console.workflows.repairs.variable_review import VariableReview
 from console.workflows.words import STATES, count_of
 from provisioning.domain.releases import Feature
 from provisioning.errors import OutcomeUnknown
+from provisioning.workflows.earlier_releases import check_repair_type
 from tenants.roles import Permission
 
 
@@ -66,6 +74,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     """Confirm a repair. The address has the key of the `instance`, or else a filter."""
     if action not in FORMS:
         raise NotFound("There is no such action.")
+    check_repair_type(page.cluster, action)
     query, wanted = page.request.GET, _read_filter(page)
     instance = page.query("instances", read_key(query["instance"])) if "instance" in query else None
     now = timezone.now()
@@ -101,6 +110,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
         "review": review,
+        "retry_now_url": _link_retry_now(page, wanted) if action == "retry" and not (count or instance) else "",
         "missing_workers": _list_missing_workers(page, preview, selection) if action == "retry" and count else [],
         "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],
         "conditions": wanted.describe(_find_names(page, wanted.query, preview))
@@ -118,7 +128,8 @@ def _make_form(
     page: ViewPage, action: str, instance: Json | None, wanted: InstanceFilterForm, now: datetime
 ) -> RepairForm:
     initial: Json = {
-        name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key", "definition_key")
+        name: page.request.GET.get(name, "")
+        for name in ("element", "name", "scope_key", "definition_key", "wait_key", "job_type")
     }
     initial |= {"counted_at": now.isoformat(), "source": initial["element"], "renew": page.request.GET.getlist("renew")}
     if not (instance or "stall" in wanted.query):
@@ -127,9 +138,27 @@ def _make_form(
     form = FORMS[action](page.request.POST if page.request.method == "POST" else None, initial=initial)
     if isinstance(form, VariableForm) and page.can_use(Feature.CHECKED_VARIABLES):
         form.offer_expressions()
+    if isinstance(form, MoveTimerForm):
+        form.offer_timers(_list_timers(page, instance, wanted.query), reader_zone(page.request))
     if form.needs_process:
         form.offer(_list_choices(page, instance, wanted.query))
     return form
+
+
+def _list_timers(page: ViewPage, instance: Json | None, wanted: Json) -> list[Json]:
+    """Return the first and the last timers to be due. The page of timers has links for any others."""
+    place = {"instance": instance and instance["key"], "process": wanted.get("process"), "element": wanted.get("timer")}
+    found = page.query("timers", **place, limit="1000")
+    if found["next_cursor"]:
+        found["items"] += page.query("timers", **place, limit="1000", order="desc")["items"]
+    timers = [timer for timer in found["items"] if timer["instance_key"]]
+    if instance and not timers:
+        raise NotFound("This instance no longer waits for that timer.")
+    return timers
+
+
+def _link_retry_now(page: ViewPage, wanted: InstanceFilterForm) -> str:
+    return page.url("repair_new", "retry_now", **wanted.query) if page.can_use(Feature.SUSPENSIONS) else ""
 
 
 def _start(page: ViewPage, action: str, form: RepairForm, selection: Json) -> int | None:
@@ -153,7 +182,7 @@ def _read_filter(page: ViewPage) -> InstanceFilterForm:
     """Return the filter in the address. `selected` says that it comes from a list's checkboxes."""
     query = page.request.GET
     own = (
-        ("instance", "name", "scope_key", "variables")
+        ("instance", "name", "scope_key", "variables", "wait_key")
         if "instance" in query
         else ("selected", "definition_key", "renew")
     )
@@ -172,6 +201,8 @@ def _select(page: ViewPage, wanted: InstanceFilterForm, action: str, counted_at:
     if "key" in wanted.query and not page.tells_errors_apart:
         return {"instances": wanted.query["key"]}
     pinned = {"started_before": counted_at.isoformat(), **wanted.to_filter(counted_at)}
+    if awaited := FORMS[action].waits_for:
+        pinned.setdefault("waits_for", awaited)
     # A time range may end in the future.
     pinned["started_before"] = min(counted_at, datetime.fromisoformat(pinned["started_before"])).isoformat()
     if page.can_use(Feature.CALLER_FILTERS):
@@ -199,6 +230,8 @@ def _find_names(page: ViewPage, wanted: Json, preview: Json) -> Json:
         steps |= {it["element_id"]: it["element_name"] for it in sample["tokens"]}
     if name := steps.get(wanted.get("element")):
         names["element"] = name
+    if name := steps.get(wanted.get("timer")):
+        names["timer"] = name
     return names
 
 

@@ -57,7 +57,8 @@ def _claim_next(page: ViewPage, wanted: dict[str, str], completed: str) -> Json 
     for task in _list_own(page, wanted):
         # Engines before 1.9.0 cannot leave postponed tasks out, and a history that lags still lists the completed one.
         is_early = task["follow_up_at"] and task["follow_up_at"] > timezone.now() and wanted.get("postponed") != "yes"
-        if task["may_complete"] and task["key"] != completed and not is_early and _claim(page, task):
+        is_ready = task["may_complete"] and not is_early and not task.get("is_suspended")
+        if is_ready and task["key"] != completed and _claim(page, task):
             return task
     return None
 

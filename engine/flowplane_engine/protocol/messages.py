@@ -196,7 +196,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         sealed_for: the number of the freeze during which the view must change and send nothing, or 0.
         models: changes whenever a process is deployed or deleted.
         common_format: the highest data format that all running nodes read.
-        at_limit: the job types whose limits are used up.
+        at_limit: the job types whose limits are used up. They include the `paused_types`.
         defects: by partition.
         has_changes: this cell's partitions have entries of the change log.
         cluster_variables: None if the view has them already.
@@ -228,6 +228,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     runs_connectors_by_default: bool = False
     common_format: int = 0
     at_limit: tuple[str, ...] = ()
+    paused_types: tuple[str, ...] = ()
     starved: dict[str, StarvedJobs] = {}
     defects: dict[int, Defect] = {}
     cluster_variables: list[ClusterVariable] | None = None

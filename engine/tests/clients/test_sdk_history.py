@@ -46,6 +46,29 @@ def batch(kind, name, **members):
     return request.from_dict({"filter": {"processDefinitionId": name}, **members})
 
 
+def test_instances_are_suspended_and_resumed_alone_and_in_batches(client, deploy):
+    name = "sdk-suspended"
+    deploy(name, service_task("held"))
+    first, _ = (begin(client, name) for _ in range(2))
+    wait_until(lambda: has_history(client))
+
+    client.suspend_process_instance(first, data=None)
+
+    (found,) = find(client.search_process_instances, models.ProcessInstanceSearchQuery, state="SUSPENDED")
+    assert found.process_instance_key == first
+    assert found.suspended_date >= found.start_date
+    with pytest.raises(errors.ConflictError):
+        client.suspend_process_instance(first, data=None)
+    assert finish(client, client.suspend_process_instances_batch_operation(data=batch("Suspension", name))) == [
+        "COMPLETED"
+    ]
+    client.resume_process_instance(first, data=None)
+    assert finish(client, client.resume_process_instances_batch_operation(data=batch("Resumption", name))) == [
+        "COMPLETED"
+    ]
+    assert not find(client.search_process_instances, models.ProcessInstanceSearchQuery, state="SUSPENDED")
+
+
 def test_a_completed_task_keeps_its_assignee_form_and_variables(client, deploy):
     form = {"past.form": b'{"id": "past", "components": []}'}
     deploy("sdk-past", user_task("sign", native=True, assignment={"assignee": "eve"}, form={"formId": "past"}), **form)

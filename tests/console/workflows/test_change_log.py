@@ -43,6 +43,7 @@ def list_lives(engine):
         "job_limit": (
             "list_job_limits",
             ("set_job_limit", {"type": "a/b ", "concurrent_jobs": 3}, UNDONE),
+            ("set_job_limit", {"type": "a/b ", "jobs_per_minute": 4, "is_paused": True}, UNDONE),
             ("set_job_limit", {"type": "a/b ", "jobs_per_second": 4}, UNDONE),
             ("delete_job_limit", {"type": "a/b "}, UNDONE),
         ),

@@ -56,6 +56,8 @@ def test_a_member_limits_a_job_type_and_sees_the_jobs_wait(view, view_engine, br
 def test_any_job_type_can_have_a_limit_by_rest(view, api, bob):
     url = f"/api/v1{view}/job-limits"
     limit = {"type": "<b>mail/send ", "concurrent_jobs": None, "jobs_per_second": 5}
+    limit |= {"jobs_per_minute": None, "is_paused": False}
+    assert "not both" in api(bob).post(url, limit | {"jobs_per_minute": 5}, format="json").text
     for wrong in (0, 0.5):
         assert api(bob).post(url, limit | {"jobs_per_second": wrong}, format="json").status_code == 400
     assert api(bob).post(url, limit, format="json").json() == limit

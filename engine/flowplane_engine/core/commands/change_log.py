@@ -12,6 +12,7 @@ from flowplane_engine.core.commands.deployments import kind_of
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.records.changes import Change, ChangeKind, FileOrigin, NewVersion, choose_id, encode_fields
 from flowplane_engine.core.records.events import SignalBroadcast
+from flowplane_engine.core.tables.job_shares import MINUTE_MS, SECOND_MS
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.languages.bpmn.problems import shorten
 
@@ -48,7 +49,15 @@ def _read_variables(state: State) -> dict[str, Fields]:
 
 
 def _describe_job_limit(limit: JobAmount) -> Fields:
-    return encode_fields({"concurrent_jobs": limit.concurrent or None, "jobs_per_second": limit.per_period or None})
+    rates = {limit.period_ms: limit.per_period or None}
+    return encode_fields(
+        {
+            "concurrent_jobs": limit.concurrent or None,
+            "jobs_per_second": rates.get(SECOND_MS),
+            "jobs_per_minute": rates.get(MINUTE_MS),
+            "is_paused": limit.is_paused,
+        }
+    )
 
 
 def _read_job_limits(state: State) -> dict[str, Fields]:

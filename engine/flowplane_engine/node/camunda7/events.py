@@ -80,6 +80,9 @@ class _Correlation:
         subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
         if len(subscriptions) > _MAX_RECEIVERS:
             raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
+        for subscription in subscriptions:
+            if subscription.get("suspended"):
+                raise self._refuse(f"The instance {subscription['instance']} waits for it, but is suspended")
         # A client that leaves must not stop the message halfway, since nobody would learn of that.
         sending = self._cluster.background.start(self._reach_each(subscriptions, processes))
         results, refusal = await asyncio.shield(sending)

@@ -1,24 +1,31 @@
-"""Starts and cancels instances, and retries their failed steps."""
+"""Starts, suspends and cancels instances, retries their failed steps, and moves their timers."""
 
 from __future__ import annotations
 
+import asyncio
 from http import HTTPStatus
-from typing import Annotated, Final, Literal, TypeAlias
+from typing import Annotated, Any, Final, Literal, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.commands.timer_moves import TimerMove
+from flowplane_engine.languages.feel import due_time
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
 from flowplane_engine.node.gateway.camunda7.commands import Start
-from flowplane_engine.node.gateway.own_protocol import Lookup
+from flowplane_engine.node.gateway.own_protocol import Lookup, SuspensionChange, TimerChange
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date, read_id
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import Scope, require_any
+from flowplane_engine.protocol.routes.declaration import FIRST_SUSPENSIONS
+from flowplane_engine.protocol.searches.pages import MAX_ROWS
 
 BusinessKey: TypeAlias = Annotated[str, msgspec.Meta(max_length=1000)] | int
 
 _SKIPS: Final = ("skipCustomListeners", "skipSubprocesses")
+_COMMANDS_AT_ONCE: Final = 100
 
 route = make_router(Scope.WRITE_INSTANCES)
 
@@ -33,6 +40,24 @@ class _StartBody(Body):
     business_key: BusinessKey = ""
     start_instructions: list[msgspec.Raw] = []
     with_variables_in_return: bool = False
+
+
+class _SuspensionBody(Body):
+    suspended: bool = False
+
+
+class _SelectionBody(_SuspensionBody):
+    process_definition_id: str = ""
+    process_definition_key: str = ""
+    process_definition_without_tenant_id: bool = False
+    process_instance_ids: Annotated[list[str], msgspec.Meta(max_length=MAX_ROWS)] = []
+    process_instance_query: dict[str, Any] | None = None
+    historic_process_instance_query: dict[str, Any] | None = None
+
+
+class _DueDateBody(Body):
+    # Camunda 7 runs a job without a due date at once.
+    duedate: str = "1970-01-01T00:00:00Z"
 
 
 @route("POST", "/process-definition/key/{name}/start")
@@ -63,6 +88,64 @@ async def _cancel(request: Camunda7Request) -> None:
     except Refused as error:
         if must_exist or error.status is not HTTPStatus.NOT_FOUND:
             raise
+
+
+@route("PUT", "/process-instance/{id}/suspended", since=FIRST_SUSPENSIONS)
+async def _suspend_one(request: Camunda7Request) -> None:
+    await request.call("ChangeSuspension", SuspensionChange(request.key, request.read(_SuspensionBody).suspended))
+
+
+@route("PUT", "/process-instance/suspended", since=FIRST_SUSPENSIONS)
+async def _suspend_many(request: Camunda7Request) -> None:
+    """Each instance gets a command of its own. After an error, the same request does the rest."""
+    body = request.read(_SelectionBody)
+    keys = await _select_instances(request, body)
+    change = with_statuses(request.cluster.handlers["ChangeSuspension"])
+    for start in range(0, len(keys), _COMMANDS_AT_ONCE):
+        calls = (change(SuspensionChange(key, body.suspended)) for key in keys[start : start + _COMMANDS_AT_ONCE])
+        for result in await asyncio.gather(*calls, return_exceptions=True):
+            if isinstance(result, Refused):
+                if result.status is not HTTPStatus.NOT_FOUND:
+                    detail = f"{result.detail} Other instances may have been changed."
+                    raise Refused(detail, result.rpc_status or result.status, is_partly_done=True)
+            elif isinstance(result, BaseException):
+                raise result
+
+
+async def _select_instances(request: Camunda7Request, body: _SelectionBody) -> list[int]:
+    running = body.process_instance_query
+    historic = body.historic_process_instance_query
+    has_query = running is not None or historic is not None
+    selections = body.process_definition_id, body.process_definition_key, has_query or body.process_instance_ids
+    if sum(map(bool, selections)) != 1:
+        raise Refused("Give either processDefinitionId, or processDefinitionKey, or processInstanceIds and queries.")
+    if has_query:
+        # A query can test variables.
+        require_any(request.scopes, (Scope.READ_INSTANCES,))
+    elif body.process_definition_id:
+        running = {"processDefinitionId": body.process_definition_id}
+    elif body.process_definition_key:
+        running = {"processDefinitionKey": body.process_definition_key}
+    keys = list(map(read_id, body.process_instance_ids))
+    if UNKNOWN_KEY in keys:
+        raise Refused("processInstanceIds has an id that is not one of this engine. Nothing was changed.")
+    unchanged = {"active" if body.suspended else "suspended": True}
+    for path, query in (("/process-instance", running), ("/history/process-instance", historic)):
+        if query is None:
+            continue
+        if (await request.cluster.read_view(f"POST {path}/count", body=query | unchanged))["count"] > MAX_ROWS:
+            raise Refused(f"More than {MAX_ROWS:,} instances match. Nothing was changed. Use a batch operation.")
+        keys += [int(it["id"]) for it in await request.cluster.read_view(f"POST {path}", body=query | unchanged)]
+    return list(dict.fromkeys(keys))
+
+
+@route("PUT", "/job/{id}/duedate", since=FIRST_SUSPENSIONS)
+async def _move_timer(request: Camunda7Request) -> None:
+    try:
+        due = due_time(read_date(request.read(_DueDateBody).duedate), 0)
+    except ValueError as error:
+        raise Refused(f"duedate needs {error}.") from None
+    await request.call("MoveTimers", TimerChange(request.key, TimerMove([request.key], due)))
 
 
 @route("PUT", "/job/{id}/retries")

@@ -11,6 +11,7 @@ import msgspec
 
 from flowplane_engine.core.commands.modification import Modification
 from flowplane_engine.core.commands.task_work import TaskWork
+from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.records.attachment_rows import Attachment
 from flowplane_engine.core.records.changes import FileOrigin
 from flowplane_engine.core.records.requests import ClusterVariable, JobAmount
@@ -138,6 +139,33 @@ class ManualFailure(OwnMessage):
     key: int
     retries: int
     message: str
+
+
+class BackoffEnd(OwnMessage):
+    """Lets failed jobs of the process instance with this key run again now."""
+
+    key: int
+    job_keys: list[int]
+
+
+class TimerChange(OwnMessage):
+    """Moves timers on the partition of this key."""
+
+    key: int
+    move: TimerMove
+
+
+class SuspensionChange(OwnMessage):
+    """Suspends or resumes the tree of the process instance with this key."""
+
+    key: int
+    is_suspended: bool
+
+
+class Changed(OwnMessage):
+    """Whether a command has found anything to change."""
+
+    has_changed: bool
 
 
 class VariableLookup(OwnMessage):
@@ -408,6 +436,9 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "FailAnyJob": (ManualFailure, Done),
     "FireTimer": (Lookup, Done),
     "ReleaseTimer": (Lookup, Done),
+    "MoveTimers": (TimerChange, Done),
+    "EndBackoffs": (BackoffEnd, Done),
+    "ChangeSuspension": (SuspensionChange, Changed),
     "PreviewVariables": (ChangeFor, PreviewedChange),
     "ChangeVariables": (ChangeFor, Done),
     "GetVariable": (VariableLookup, Found),

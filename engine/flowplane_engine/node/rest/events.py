@@ -13,7 +13,9 @@ from flowplane_engine.node.gateway.own_protocol import (
     StartedInstances,
 )
 from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.bodies import NO_KEY, BodyWithVariables, Int64
+from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
@@ -68,9 +70,7 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
     receivers: Receivers = await request.call("CorrelateMessage", message)
     for subscriptions in receivers.remote_subscriptions:
         for key in subscriptions:
-            remote: Receivers = await request.call(
-                "DeliverMessage", MessageDelivery(key, message.variables, receivers.message_key)
-            )
+            remote = await _deliver(request, MessageDelivery(key, message.variables, receivers.message_key), receivers)
             if remote.instance_keys:
                 receivers.instance_keys += remote.instance_keys
                 break
@@ -82,6 +82,20 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
         "processInstanceKey": str(receivers.instance_keys[0]),
         "tenantId": DEFAULT_TENANT,
     }
+
+
+async def _deliver(request: RestRequest, delivery: MessageDelivery, reached: Receivers) -> Receivers:
+    """A suspended receiver refuses the message, which another process may have taken by then."""
+    try:
+        remote: Receivers = await request.call("DeliverMessage", delivery)
+    except (Refused, *NODE_ERRORS) as error:
+        if not reached.instance_keys:
+            raise
+        refusal = describe_error(error, "message")
+        keys = ", ".join(map(str, reached.instance_keys))
+        detail = f"The message has reached only these instances: {keys}. {refusal.detail}"
+        raise Refused(detail, refusal.status, refusal.title, is_partly_done=True) from None
+    return remote
 
 
 @route("POST", "/signals/broadcast")

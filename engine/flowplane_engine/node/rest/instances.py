@@ -8,13 +8,14 @@ import msgspec
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.node.gateway.labels import add_ends, add_labels, read_labels
-from flowplane_engine.node.gateway.own_protocol import AdHocActivation
+from flowplane_engine.node.gateway.own_protocol import AdHocActivation, Changed, SuspensionChange
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_REST, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SUSPENSIONS, Spread
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest
@@ -99,6 +100,24 @@ async def _create(request: RestRequest) -> dict[str, Any]:
 async def _cancel(request: RestRequest) -> None:
     request.read(Body)
     await request.call("CancelProcessInstance", gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
+
+
+@route("POST", "/process-instances/{key}/suspension", since=FIRST_SUSPENSIONS)
+async def _suspend(request: RestRequest) -> None:
+    await _change_suspension(request, is_suspended=True)
+
+
+@route("POST", "/process-instances/{key}/resumption", since=FIRST_SUSPENSIONS)
+async def _resume(request: RestRequest) -> None:
+    await _change_suspension(request, is_suspended=False)
+
+
+async def _change_suspension(request: RestRequest, *, is_suspended: bool) -> None:
+    request.read(Body)
+    answer: Changed = await request.call("ChangeSuspension", SuspensionChange(request.key, is_suspended))
+    if not answer.has_changed:
+        state = "suspended already" if is_suspended else "not suspended"
+        raise Refused(f"The process instance {request.key} is {state}.", RpcStatus.FAILED_PRECONDITION)
 
 
 @route("PUT", "/element-instances/{key}/variables")

@@ -4,7 +4,9 @@ from typing import Annotated, TypeAlias, TypedDict
 
 import msgspec
 
+from flowplane_engine.core.flow.job_limits import check_limit_support
 from flowplane_engine.core.records.requests import NO_JOBS, JobAmount
+from flowplane_engine.core.tables.job_shares import MINUTE_MS, SECOND_MS
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.node.gateway.own_protocol import Done, NewJobLimit
 from flowplane_engine.node.routes.node_requests import GatewayRequest
@@ -24,10 +26,12 @@ class LimitedType(Input, kw_only=True):
 
 
 class JobLimitInput(LimitedType, kw_only=True):
-    """The whole limit of a job type. It needs at least one of the two numbers."""
+    """The whole limit of a job type. It needs a number or a pause, and takes only one of the two rates."""
 
     concurrent_jobs: Annotated[_Count, about("How many jobs all workers together may have at once.")] = None
     jobs_per_second: Annotated[_Count, about("How many jobs all workers together may get within any second.")] = None
+    jobs_per_minute: Annotated[_Count, about("The same within any minute.", since="1.9.0")] = None
+    is_paused: Annotated[bool, about("If true, workers get no jobs. The numbers are kept.", since="1.9.0")] = False
 
 
 class JobLimit(TypedDict):
@@ -36,6 +40,8 @@ class JobLimit(TypedDict):
     type: str
     concurrent_jobs: int | None
     jobs_per_second: int | None
+    jobs_per_minute: Annotated[int | None, about(since="1.9.0")]
+    is_paused: Annotated[bool, about(since="1.9.0")]
 
 
 class JobLimits(TypedDict):
@@ -57,9 +63,14 @@ async def set_job_limit(request: GatewayRequest, body: JobLimitInput) -> JobLimi
 
     It holds for all workers of the cluster. They keep the jobs that they have already.
     """
-    limit = JobAmount(body.concurrent_jobs or 0, body.jobs_per_second or 0)
+    if body.jobs_per_second and body.jobs_per_minute:
+        raise Refused("A limit takes a number of jobs a second or a minute, but not both.")
+    rate = body.jobs_per_minute or body.jobs_per_second or 0
+    limit = JobAmount(body.concurrent_jobs or 0, rate, MINUTE_MS if body.jobs_per_minute else SECOND_MS, body.is_paused)
+    # The first partition's leader may be the node that runs an earlier release.
+    check_limit_support(request.node.first_replica.state, limit, request.node.find_common_format())
     if limit == NO_JOBS:
-        raise Refused("A limit needs a number of concurrent jobs, a number of jobs a second, or both.")
+        raise Refused("A limit needs a number of concurrent jobs, a number of jobs a second or a minute, or a pause.")
     if body.type == NATIVE_USER_TASK_TYPE:
         raise Refused("User tasks cannot have a limit, because no worker activates them.")
     await request.handlers["SetJobLimit"](NewJobLimit(body.type, limit))
@@ -77,4 +88,11 @@ async def delete_job_limit(request: GatewayRequest, body: LimitedType) -> JobLim
 
 
 def _describe(job_type: str, limit: JobAmount) -> JobLimit:
-    return {"type": job_type, "concurrent_jobs": limit.concurrent or None, "jobs_per_second": limit.per_period or None}
+    rates = {limit.period_ms: limit.per_period or None}
+    return {
+        "type": job_type,
+        "concurrent_jobs": limit.concurrent or None,
+        "jobs_per_second": rates.get(SECOND_MS),
+        "jobs_per_minute": rates.get(MINUTE_MS),
+        "is_paused": limit.is_paused,
+    }

@@ -9,7 +9,7 @@ from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.state.snapshot_events import list_events
 from flowplane_engine.core.tables.snapshot_rows import read_tables
-from flowplane_engine.view.history import attachments
+from flowplane_engine.view.history import attachments, suspensions
 from flowplane_engine.view.history.aggregates import Aggregates
 from flowplane_engine.view.history.elements import Elements
 from flowplane_engine.view.history.jobs import ADD_MISSING_JOBS
@@ -81,7 +81,7 @@ class Projection:
         for statement in (ADD_MISSING_JOBS, ADD_MISSING_SUBSCRIPTIONS):
             database.execute(statement, key_range(partition))
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
-        self._appliers |= attachments.find_appliers(database)
+        self._appliers |= attachments.find_appliers(database) | suspensions.find_appliers(database)
         self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
@@ -153,6 +153,7 @@ class Projection:
             for statement in _END_MISSING:
                 database.execute(statement.format(missing=missing), {"now": tables.now, "low": low, "high": high})
             database.execute(_DELETE_MISSING, (tables.now, low, tables.last_key))
+            database.execute(suspensions.ADD_CALLED)
             database.execute("DROP TABLE restored")
             self._elements.end_batch()
         yield from self.tasks.restore(state, position)

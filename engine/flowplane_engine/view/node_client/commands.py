@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from flowplane_engine.core.commands.task_work import TaskWork
+    from flowplane_engine.core.commands.timer_moves import TimerMove
     from flowplane_engine.protocol.erasures import Purge
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.protocol.variable_changes import VariableChange
@@ -113,6 +114,11 @@ def cancel_instance(key: int) -> Command:
     return _write("POST", f"process-instances/{key}/cancellation", {})
 
 
+def change_suspension(key: int, *, is_suspended: bool) -> Command:
+    """Suspend or resume an instance. A repeat succeeds too."""
+    return _call_partition("ChangeSuspension", key, is_suspended=is_suspended)
+
+
 def skip_listeners(key: int) -> Command:
     """End a cancelled instance at once, if it still waits for listeners."""
     body = {"terminateInstructions": [{"elementInstanceKey": key}]}
@@ -201,6 +207,11 @@ def fire_timer(key: int) -> Command:
     return _call_partition("FireTimer", key)
 
 
+def move_timers(instance_key: int, move: TimerMove) -> Command:
+    """Give timers of one instance another due time."""
+    return _call_partition("MoveTimers", instance_key, move=move)
+
+
 def release_timer(key: int) -> Command:
     """Let a timer fire that waits for another partition."""
     return _call_partition("ReleaseTimer", key)
@@ -243,6 +254,11 @@ def throw_job_error(key: int, code: str, message: str, variables: Variables) -> 
 def fail_any_job(key: int, *, retries: int, message: str) -> Command:
     """Fail a job, whether or not a worker has it."""
     return _call_partition("FailAnyJob", key, retries=retries, message=message)
+
+
+def end_backoffs(instance_key: int, job_keys: list[int]) -> Command:
+    """Let failed jobs of one instance run again now."""
+    return _call_partition("EndBackoffs", instance_key, job_keys=job_keys)
 
 
 def set_job_retries(key: int, retries: int) -> Command:

@@ -14,6 +14,7 @@ from flowplane_engine.protocol.types import Json, Page
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, select_callers, with_callers
+from flowplane_engine.view.history.suspensions import SUSPENDED, SUSPENDED_AT
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.business_keys import select_by_business_key, show_identity
 from flowplane_engine.view.queries.listing import INVALID_CURSOR, Listing
@@ -33,7 +34,8 @@ _CALLED_COUNT: Final = f"iif(i.state = 'active', (SELECT count(*) FROM {INCIDENT
 INSTANCE: Final = f"""
 SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definition_key, i.state, i.started_at,
     i.ended_at, i.is_partial, (SELECT instance FROM elements WHERE key = i.caller) AS parent_key, i.root AS root_key,
-    {_OWN_COUNT} + {_CALLED_COUNT} AS incident_count, {_CALLED_COUNT} AS called_incident_count
+    {_OWN_COUNT} + {_CALLED_COUNT} AS incident_count, {_CALLED_COUNT} AS called_incident_count,
+    {SUSPENDED_AT} AS suspended_at
 FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
 _ENDED: Final = ("completed", "canceled", "unknown")
 _STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active",), "stuck": ("active",)}
@@ -41,6 +43,10 @@ _WITH_OWN_INCIDENT: Final = "SELECT instance FROM incidents WHERE ended_at IS NU
 _WITH_INCIDENT: Final = with_callers(_WITH_OWN_INCIDENT)
 _HAS_OWN_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
 _HAS_INCIDENT: Final = f"({_HAS_OWN_INCIDENT} OR +key IN ({select_callers(_WITH_OWN_INCIDENT)}))"
+# The timer of an event subprocess goes by that subprocess's id, and by that of its start event.
+_WITH_TIMER: Final = """SELECT instance FROM waits WHERE kind = 'timer' AND due IS NOT NULL AND +step IN (
+    SELECT s.id FROM steps s LEFT JOIN step_details d ON d.id = s.id LEFT JOIN steps event ON event.id = d.event_step
+    WHERE ? IN ('', s.element_id, event.element_id))"""
 _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
@@ -55,7 +61,7 @@ def select_instances(
 
     Only a search for a single state can turn `include_callers` off.
     """
-    is_open = wanted.element or wanted.stall
+    is_open = wanted.element or wanted.stall or wanted.waits_for
     states = sorted({state for name in any_of or {""} for state in _STATES.get(name, (name,))})
     variants = [f"state = '{state}'" for state in states if state == "active" or not is_open]
     listing = Listing("instances", ("started_at", "key"), is_descending=True, variants=variants)
@@ -108,7 +114,7 @@ def _list_subsets(
     request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str], *, include_callers: bool
 ) -> list[tuple[str, list[Any], str]]:
     """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
-    subsets: list[tuple[str, list[Any], str]] = []
+    subsets = _list_waiting(wanted)
     if isinstance(wanted, parameters.InstanceListQuery) and (wanted.ended_after or wanted.ended_before):
         bounds = {sign: to_ms(at) for sign, at in ((">=", wanted.ended_after), ("<", wanted.ended_before)) if at}
         within = " AND ".join(f"ended_at {sign} ?" for sign in bounds)
@@ -142,6 +148,23 @@ def _list_subsets(
         condition, values = compile_condition(text)
         own = f"SELECT 1 FROM variables WHERE instance = instances.key AND +{condition}"
         subsets.append((f"SELECT instance FROM variables WHERE {condition}", values, f"EXISTS ({own})"))
+    return subsets
+
+
+def _list_waiting(wanted: parameters.InstanceQuery) -> list[tuple[str, list[Any], str]]:
+    """Like `_list_subsets`, for the filters on what an instance waits for."""
+    subsets: list[tuple[str, list[Any], str]] = []
+    if wanted.waits_for == "resumption":
+        subsets.append((SUSPENDED, [], ""))
+    jobs = "SELECT instance FROM waits WHERE kind = 'job'"
+    if wanted.waits_for == "retry":
+        jobs += " AND state = 'retrying'"
+    if wanted.job_type:
+        subsets.append((f"{jobs} AND name = ?", [wanted.job_type], ""))
+    elif wanted.waits_for == "retry":
+        subsets.append((jobs, [], ""))
+    if wanted.timer or wanted.waits_for == "timer":
+        subsets.append((_WITH_TIMER, [wanted.timer], ""))
     return subsets
 
 

@@ -55,6 +55,14 @@ class InstanceQuery(PageQuery, kw_only=True):
     key: Annotated[_Keys, about("The instance is one of these.", since="1.7.0")] = []
     incident: Annotated[_Keys, about("The instance has one of these open incidents.", since="1.7.0")] = []
     root: Annotated[Key, about("An instance. It matches, and so does every instance that it calls.")] | None = None
+    waits_for: Annotated[
+        Literal["", "retry", "timer", "resumption"],
+        about("A failed job's next attempt, a timer, or the end of its suspension.", since="1.9.0"),
+    ] = ""
+    job_type: Annotated[
+        str, about("It has an open job of this type. A `retry` must be that job's.", since="1.9.0", exact=True)
+    ] = ""
+    timer: Annotated[str, about("It waits for the timer with this element id.", since="1.9.0")] = ""
     started_after: Annotated[datetime, about("The earliest start.")] | None = None
     started_before: Annotated[datetime, about("The instance started before this time.")] | None = None
 

@@ -171,6 +171,7 @@ class Token(_ElementInstance):
     waits: list[Wait]
     incidents: list[TokenIncident]
     is_held: NotRequired[bool]
+    is_suspended: NotRequired[bool]
     causes: NotRequired[Annotated[list[Cause], about("The first ones, incidents first. From engine 1.8.0 on.")]]
 
 
@@ -216,6 +217,7 @@ class Instance(TypedDict):
     is_partial: bool
     parent_key: str | None
     root_key: str | None
+    suspended_at: Annotated[datetime | None, about("Null unless it is suspended now.", since="1.9.0")]
     business_id: NotRequired[Annotated[str | None, about("Only with `variables:read`, from engine 1.7.0 on.")]]
     business_key: NotRequired[_BusinessKey]
     columns: NotRequired[list[VariableColumn]]
@@ -288,6 +290,7 @@ class Job(_AtElement):
     """An open job."""
 
     instance_key: str
+    is_suspended: NotRequired[bool]
     since_at: datetime
     type: str
     state: str
@@ -303,6 +306,7 @@ class Timer(_AtElement):
     """A timer. That of a start event has no instance."""
 
     instance_key: str | None
+    is_suspended: NotRequired[bool]
     since_at: datetime
     due_at: datetime
     cycle: str | None
@@ -312,6 +316,7 @@ class Subscription(_AtElement):
     """A wait for a message, signal or condition."""
 
     instance_key: str | None
+    is_suspended: NotRequired[bool]
     since_at: datetime
     kind: str
     name: str

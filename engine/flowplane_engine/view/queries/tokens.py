@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.view.history.calls import RUNNING_BELOW
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
+from flowplane_engine.view.history.suspensions import SUSPENDED
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, read_rows, to_json
 from flowplane_engine.view.stalls.holds import is_held
 
@@ -54,6 +55,7 @@ def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list
     causes = _find_causes(request, instance_key, limit)
     tokens = read_rows(database, _TOKENS, (instance_key, limit, to_json(list(causes)[:limit])))
     stands_still = is_held(database, request.view.follower.progress, instance_key)
+    is_suspended = bool(database.execute(f"{SUSPENDED} WHERE instance = ?", (instance_key,)).fetchone())
     for token in tokens:
         key = int(token["key"])
         step = token.pop("step")
@@ -66,7 +68,8 @@ def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list
         token["incidents"] = read_rows(database, _INCIDENTS, (key,))
         stall = request.view.stalls.find_for_token(key, step)
         token["stall_id"] = stall.id if stall else None
-        token["is_held"] = stands_still
+        token["is_held"] = stands_still or is_suspended
+        token["is_suspended"] = is_suspended
         token["causes"] = causes.get(key, [])
     return tokens
 

@@ -11,6 +11,7 @@ from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, RUNNING_BELOW
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
+from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.history.tables.list_indexes import IS_LISTED_JOB
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.view.queries import parameters, schemas
@@ -43,7 +44,8 @@ SELECT incident FROM {INCIDENT_MARKS} m CROSS JOIN steps s ON s.id = m.step
 WHERE ? IN ('', s.process_id) AND ? IN ('', s.element_id) AND coalesce(m.instance = ?, 1))"""
 _IS_IN_TREE: Final = f"instance IN (SELECT ? UNION ALL SELECT called FROM {RUNNING_BELOW.format('?')})"
 _WAIT: Final = f"""
-SELECT w.key, w.instance AS instance_key, {PLACE}, w.since AS since_at, {{}}
+SELECT w.key, w.instance AS instance_key, {PLACE}, w.since AS since_at, {{}},
+    {is_suspended("w.instance")} AS is_suspended
 FROM waits w {JOIN_PLACE.format(step="w.step")} LEFT JOIN elements e ON e.key = w.owner
 {JOIN_LISTENER} WHERE w.key = ?"""
 _JOB: Final = _WAIT.format(f"w.name AS type, w.state, w.retries, w.due AS due_at, {ATTEMPTS}")

@@ -149,6 +149,7 @@ def _add_up(stalls: list[Stall]) -> Stall:
         explanation=shown.explanation.replace(words.write(shown.count), words.write(count), 1),
         count=count,
         since=oldest.since,
+        next_attempt_at=min((it.next_attempt_at for it in stalls if it.next_attempt_at), default=0),
         instance_count=sum(it.instance_count for it in stalls),
         recent_count=sum(it.recent_count for it in stalls),
         caller_process_ids=tuple(sorted({process_id for it in stalls for process_id in it.caller_process_ids})),

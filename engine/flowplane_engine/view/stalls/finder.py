@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.history.calls import with_callers
+from flowplane_engine.view.history.suspensions import SUSPENDED
 from flowplane_engine.view.history.tables.database import count_rebuilds
 from flowplane_engine.view.history.tables.readers import is_scanning
 from flowplane_engine.view.stalls.baselines import Baselines
@@ -173,8 +174,9 @@ class StallFinder:
         return query, [value for tokens in held for value in tokens.values]
 
     def list_instances(self, now: int) -> str:
-        """Return the instances that are stuck, as JSON."""
+        """Return the instances that are stuck or suspended, as JSON."""
         query, values = self.select_instances(now)
+        query += f" UNION ALL {SUSPENDED} CROSS JOIN instances ON key = instance WHERE +state = 'active'"
         query = f"SELECT json_group_array(DISTINCT instance) FROM ({query})"
         return str(self.shared.database.execute(query, values).fetchone()[0])
 

@@ -10,6 +10,7 @@ from flowplane_engine.support.times import MINUTE
 from flowplane_engine.view.stalls.baselines import may_have_moved
 from flowplane_engine.view.stalls.shared_rows import SharedRows
 from flowplane_engine.view.stalls.stall import CountWords, Reason, Stall, Tokens, count_of, find_place
+from flowplane_engine.view.stalls.suspensions import explain_suspensions, find_paused_types
 
 if TYPE_CHECKING:
     import sqlite3
@@ -50,7 +51,8 @@ class Holds:
         self._since = {process_id: self._since.get(process_id, progress.now) for process_id in progress.paused}
         if progress.at_limit:
             stalls = list(filter(None, (self._skip_limited(stall, progress) for stall in stalls)))
-        return [*(stall for stall in stalls if not self._follows(stall, progress)), *self._find_pauses()]
+        stalls = explain_suspensions(self._shared.database, [it for it in stalls if not self._follows(it, progress)])
+        return [*stalls, *find_paused_types(self._shared.database, progress.paused_types), *self._find_pauses()]
 
     def _skip_limited(self, stall: Stall, progress: Progress) -> Stall | None:
         """Jobs that wait for a limit are no problem. Those that a worker keeps for too long still are."""

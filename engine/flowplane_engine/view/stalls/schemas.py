@@ -22,6 +22,9 @@ class Stall(TypedDict):
     element_id: str | None
     element_name: str | None
     is_mixed: NotRequired[Annotated[bool, about("It holds incidents with different errors.")]]
+    next_attempt_at: NotRequired[
+        Annotated[datetime, about("When the first of its failed jobs runs again, if any waits.", since="1.9.0")]
+    ]
     recent_count: NotRequired[
         Annotated[int, about("The instances that it has gained in the last 15 minutes. From engine 1.8.0 on.")]
     ]

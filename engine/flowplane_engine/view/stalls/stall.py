@@ -36,6 +36,7 @@ class Reason(StrEnum):
     LAGGING_VIEW = "lagging_view", "A history that lags"
     INCIDENT = "incident", "Incidents"
     PAUSED_PROCESS = "paused_process", "A process that is paused"
+    SUSPENDED = "suspended", "Suspended instances and paused job types"
     OVERDUE_TIMER = "overdue_timer", "Overdue timers"
     NO_WORKER = "no_worker", "Jobs without a worker"
     UNMATCHED_MESSAGE = "unmatched_message", "Messages that reach no instance"
@@ -50,8 +51,8 @@ class Reason(StrEnum):
 
     @property
     def is_stuck(self) -> bool:
-        """Whether its instances count as stuck. Programs cancel those, and must spare one that is only late."""
-        return self not in (Reason.OVERDUE_TASK, Reason.TARGET_TIME)
+        """Whether its instances count as stuck. Programs cancel those, and must spare late and suspended ones."""
+        return self not in (Reason.OVERDUE_TASK, Reason.TARGET_TIME, Reason.SUSPENDED)
 
 
 class Place(NamedTuple):
@@ -127,6 +128,7 @@ class Stall:
         instance_count, recent_count: the instances that it holds, and those that it has gained lately.
         count_words: the part of the explanation that changes when the stalls of several cells are added up.
         oldest_token: stands in for `tokens` outside of their cell.
+        next_attempt_at: when the first of its failed jobs runs again, or 0.
     """
 
     reason: Reason
@@ -145,6 +147,7 @@ class Stall:
     recent_count: int = 0
     count_words: CountWords = field(default_factory=CountWords)
     oldest_token: int | None = None
+    next_attempt_at: int = 0
 
     @property
     def weight(self) -> int:
@@ -187,6 +190,8 @@ class Stall:
         }
         if self.caller_process_ids:
             described["caller_process_ids"] = list(self.caller_process_ids)
+        if self.next_attempt_at:
+            described["next_attempt_at"] = to_datetime(self.next_attempt_at)
         return described
 
 

@@ -48,6 +48,9 @@ def find_long_waits(shared: SharedRows, now: int, baselines: Baselines, explaine
                 baseline, count, now - since, now - baseline.last_ended_at if stands_still else 0
             )
             advice = _advise(database, tokens) or _ADVICE[role]
+            next_attempt_at = _find_next_attempt(database, tokens) if role == "job" else 0
+            if next_attempt_at:
+                advice = f"Failed jobs wait for their next attempt. If the cause is gone, retry them now. {advice}"
             yield Stall(
                 Reason.LONG_WAIT,
                 summary,
@@ -60,7 +63,13 @@ def find_long_waits(shared: SharedRows, now: int, baselines: Baselines, explaine
                 tokens,
                 threshold_ms=now - cutoff,
                 count_words=count_words,
+                next_attempt_at=next_attempt_at,
             )
+
+
+def _find_next_attempt(database: sqlite3.Connection, tokens: Tokens) -> int:
+    query = f"SELECT min(+due) FROM waits WHERE owner IN ({tokens.select('key')}) AND +state = 'retrying'"
+    return int(database.execute(query, tokens.values).fetchone()[0] or 0)
 
 
 def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:

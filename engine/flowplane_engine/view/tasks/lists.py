@@ -16,6 +16,7 @@ from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.support.key_paths import clean_path, split_path
 from flowplane_engine.support.times import to_datetime, to_ms
+from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.task_inboxes import NEVER, Inbox
@@ -30,13 +31,14 @@ from flowplane_engine.view.tasks.variables import FormLink, TaskColumn, TaskVari
 # No index has the values that a task sees, so a search or an order by columns reads them task by task.
 MAX_COMPARED_TASKS: Final = 10_000
 _MAX_WORDS: Final = 10
-_ITEM: Final = """
+_ITEM: Final = f"""
 SELECT t.key, coalesce((SELECT name FROM task_names WHERE key = t.key), nullif(sd.name, ''), sd.element_id) AS name,
     sd.element_id, t.owner AS element_key,
     t.instance AS instance_key, s.definition AS definition_key, s.process_id,
     coalesce(nullif(dd.name, ''), s.process_id) AS process_name,
     CASE t.state WHEN 'COMPLETED' THEN 'completed' WHEN 'CANCELED' THEN 'cancelled' ELSE 'open' END AS state,
-    is_native, assignee, candidate_groups, candidate_users, t.priority, created, due, follow_up, ended
+    is_native, assignee, candidate_groups, candidate_users, t.priority, created, due, follow_up, ended,
+    ended IS NULL AND {is_suspended("t.instance")} AS is_suspended
 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step CROSS JOIN step_details sd ON sd.id = s.id
 LEFT JOIN definition_details dd ON dd.key = s.definition WHERE t.key = ?"""
 _IN_USE: Final = """
@@ -52,10 +54,12 @@ SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = tas
     (SELECT id FROM business_ids WHERE instance = t.instance)
 ), ?) OR contains_text(coalesce((SELECT name FROM task_names WHERE key = t.key), s.name), ?)
     OR contains_text(t.assignee, ?)))"""
-_IS_POSTPONED: Final = "EXISTS (SELECT 1 FROM user_tasks WHERE key = task AND follow_up > ? AND ended IS NULL)"
+_IS_POSTPONED: Final = f"""EXISTS (
+SELECT 1 FROM user_tasks t WHERE key = task AND (follow_up > ? OR {is_suspended("t.instance")}) AND ended IS NULL)"""
 
 Postponed: TypeAlias = Annotated[
-    Literal["", "no", "yes"], about("Whether the task's follow-up date is still to come.", since="1.9.0")
+    Literal["", "no", "yes"],
+    about("Whether the task's follow-up date is still to come, or it is suspended.", since="1.9.0"),
 ]
 Columns: TypeAlias = Annotated[list[Annotated[str, msgspec.Meta(max_length=200)]], msgspec.Meta(max_length=5)]
 
@@ -125,6 +129,7 @@ class Task(TypedDict):
     may_change: bool
     columns: NotRequired[Annotated[list[TaskColumn], about("Those that a list was asked for.")]]
     comment_count: NotRequired[int]
+    is_suspended: NotRequired[Annotated[bool, about("Nobody can claim or complete it until its instance is resumed.")]]
     has_draft: NotRequired[Annotated[bool, about("Unfinished entries are kept for its form.")]]
 
 
@@ -260,7 +265,7 @@ def _describe(request: ViewRequest, row: dict[str, Any], caller: TaskCaller) -> 
         "has_draft": is_open and NoteKind.DRAFT in notes,
         "business_key": read_business_key(request, int(row["instance_key"])),
         "is_mine": is_mine,
-        "may_claim": is_open and not people.assignee and bool(caller.address),
+        "may_claim": is_open and not people.assignee and bool(caller.address) and not row["is_suspended"],
         "may_complete": is_open and caller.may_complete(people),
         "may_change": is_open and caller.may_change(people),
     }

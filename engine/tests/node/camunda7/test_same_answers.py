@@ -252,6 +252,41 @@ def test_a_signal_and_a_timers_job_continue_instances(api, name):
         assert kinds == {"startEvent", "intermediateSignalCatch", "intermediateTimer", "noneEndEvent"}
 
 
+def test_a_suspended_instance_gives_no_task_and_takes_no_message(api, name):
+    api.deploy(model(name, external(name), RECEIVE, REVIEW))
+    instance = api.start(name)
+    own = {"processInstanceId": instance}
+
+    api.put(f"process-instance/{instance}/suspended", suspended=True)
+
+    assert api.fetch(name) == []
+    assert api.get(f"process-instance/{instance}")["suspended"]
+    assert api.get(f"history/process-instance/{instance}")["state"] == "SUSPENDED"
+    assert [it["suspended"] for it in api.get("external-task", suspended=True, **own)] == [True]
+    assert api.ids("process-instance", processDefinitionKey=name, active=True) == set()
+    api.put("process-instance/suspended", processDefinitionKey=name, suspended=False)
+    assert api.report(*api.fetch(name), "complete") == 204
+    api.put("process-instance/suspended", processInstanceIds=[instance], suspended=True)
+    assert api.status("message", messageName=name) == 400
+    api.put("process-instance/suspended", processInstanceQuery={"processDefinitionKey": name}, suspended=False)
+    api.post("message", messageName=name)
+    api.put(f"process-instance/{instance}/suspended", suspended=True)
+    (task,) = api.ids("task", suspended=True, **own)
+    assert api.status(f"task/{task}/complete") >= 400
+    assert api.send("DELETE", f"process-instance/{instance}").status_code == 204
+
+
+def test_a_timers_job_gets_another_due_date(api, name):
+    timer = "<timerEventDefinition><timeDuration>P1D</timeDuration></timerEventDefinition>"
+    api.deploy(model(name, step("intermediateCatchEvent", "sleep", content=timer)))
+    (job,) = api.ids("job", processInstanceId=api.start(name))
+
+    api.put(f"job/{job}/duedate", duedate="2099-01-02T05:00:00.000+0200", cascade=False)
+
+    assert api.get(f"job/{job}")["dueDate"] == "2099-01-02T03:00:00.000+0000"
+    assert api.send("PUT", f"job/{job}/duedate", json={"duedate": "soon"}).status_code == 400
+
+
 def test_a_task_is_found_claimed_and_completed(api, name):
     attributes = f'name="Review" camunda:candidateGroups="{name}" camunda:formKey="app:review"'
     api.deploy(model(name, step("userTask", "review", attributes, "<documentation>Read it.</documentation>")))

@@ -89,7 +89,7 @@ def test_an_invalid_body_is_refused_with_its_reason_and_starts_nothing(rest, bod
     ("method", "path", "status", "reason"),
     [
         ("POST", "../process-instances", 404, "REST below /v2/"),
-        ("POST", "process-instances/suspension", 501, "no POST /v2/process-instances/suspension"),
+        ("POST", "process-instances/unknown", 501, "no POST /v2/process-instances/unknown"),
         ("POST", "jobs/batch-update", 501, "no POST /v2/jobs/batch-update"),
         ("GET", "roles/1", 501, "Engine REST routes"),
         ("POST", "resources/1/deletion", 404, "No process, DMN file or form"),

@@ -111,7 +111,8 @@ def test_a_monitor_that_is_catching_up_reports_nothing_and_closes_no_alert(scena
     assert watch() == (0, 0)
 
 
-def test_a_case_whose_instance_is_stuck_or_canceled_is_not_reported(tmp_path):
+@pytest.mark.parametrize("stall", [("incident", "pay", 1), ("suspended", "process", 1)])
+def test_a_case_whose_instance_is_stuck_suspended_or_canceled_is_not_reported(tmp_path, stall):
     scenario = MonitorScenario(tmp_path, process(start(), service_task("pay"), end()))
     scenario.define(processes=["process"], variable_key="id")
     for number in range(6):
@@ -122,9 +123,12 @@ def test_a_case_whose_instance_is_stuck_or_canceled_is_not_reported(tmp_path):
         if number:
             scenario.send_cases([number], "shipped", ago=0)
     instance = scenario.start({"id": "failed"})
-    scenario.do(scenario.engine.fail_job, scenario.take("pay")[0].key, 0)
+    if stall[0] == "incident":
+        scenario.do(scenario.engine.fail_job, scenario.take("pay")[0].key, 0)
+    else:
+        scenario.do(scenario.engine.suspend_instance, instance)
     scenario.wait(HOUR)
-    assert scenario.stalls() == [("incident", "pay", 1), ("waiting_case", "process/end", 1)]
+    assert scenario.stalls() == [stall, ("waiting_case", "process/end", 1)]
     scenario.do(scenario.engine.cancel_instance, instance)
     scenario.wait(HOUR)
     assert scenario.stalls() == [("waiting_case", "process/end", 1)]

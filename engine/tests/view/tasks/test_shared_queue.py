@@ -76,6 +76,16 @@ def test_a_postponed_task_returns_as_new_work(office):
     assert count() > before
 
 
+def test_a_suspended_instances_task_counts_as_postponed(office):
+    key, other = open_task(office), open_task(office)
+    instance = int(office.ask(f"tasks/{key}", scopes=scopes_of(ADA))["instance_key"])
+
+    office.do(office.engine.suspend_instance, instance)
+
+    assert [listed(office, ADA, "all", postponed=it) for it in ("no", "yes")] == [[other], [key]]
+    assert office.ask(f"tasks/{key}", scopes=scopes_of(ADA))["is_suspended"] is True
+
+
 def test_a_handover_of_many_leaves_a_colleagues_task_alone(office):
     free, taken = open_task(office), open_task(office)
     work(office, taken, BEN, "claim")

@@ -21,6 +21,7 @@ from flowplane_engine.node.gateway.own_protocol import (
     MessageDelivery,
     Receivers,
     StartedInstances,
+    TimerChange,
 )
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.server.trace_context import TRACEPARENT
@@ -94,6 +95,11 @@ class EventCalls:
     async def fire_timer(self, request: Lookup) -> Done:
         """Fire a timer early."""
         await self._partition.submit(self._partition.engine.fire_timer, request.key)
+        return Done()
+
+    async def move_timers(self, request: TimerChange) -> Done:
+        """Give timers another due time."""
+        await self._partition.submit(self._partition.engine.move_timers, request.move)
         return Done()
 
     async def release_timer(self, request: Lookup) -> Done:

@@ -14,9 +14,12 @@ from flowplane_engine.node.gateway.arguments import (
 from flowplane_engine.node.gateway.calls.pending_changes import submit_change
 from flowplane_engine.node.gateway.own_protocol import (
     AdHocActivation,
+    BackoffEnd,
+    Changed,
     Done,
     Found,
     InstanceModification,
+    SuspensionChange,
     VariableLookup,
 )
 from flowplane_engine.node.gateway.protocol import gateway
@@ -35,6 +38,17 @@ class InstanceCalls:
         """Cancel an instance."""
         await self._partition.submit(self._partition.engine.cancel_instance, request.processInstanceKey)
         return gateway.CancelProcessInstanceResponse()
+
+    async def change_suspension(self, request: SuspensionChange) -> Changed:
+        """Suspend or resume an instance."""
+        engine = self._partition.engine
+        command = engine.suspend_instance if request.is_suspended else engine.resume_instance
+        return Changed(await self._partition.submit(command, request.key))
+
+    async def end_backoffs(self, request: BackoffEnd) -> Done:
+        """Let an instance's failed jobs run again now."""
+        await self._partition.submit(self._partition.engine.end_backoffs, request.job_keys)
+        return Done()
 
     async def modify(self, request: gateway.ModifyProcessInstanceRequest) -> gateway.ModifyProcessInstanceResponse:
         """Activate or terminate elements of an instance."""

@@ -77,7 +77,7 @@ async def lock_task(partition: Partition, call: Camunda7Call, command: Lock) -> 
         return await report(partition, call, Report(work))
     fetch = Fetch(job.type, command.worker, command.lock_ms, 1, frozenset(), keys=(call.key,))
     if not await partition.jobs.poll(make_request(fetch)):
-        causes = "an incident, the wait after a failure, a paused process or a limit of its topic"
+        causes = "an incident, the wait after a failure, a suspension, a paused process or a limit of its topic"
         raise CommandRejected(RejectionCode.INVALID_STATE, f"The external task {call.key} is blocked by {causes}.")
     return b""
 

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.types import Key, about
 from flowplane_engine.protocol.variable_changes import UNCONFIRMED_CHANGE, VariableChange
+from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import store_value
@@ -20,6 +23,16 @@ if TYPE_CHECKING:
 
 _Id: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 _Variables: TypeAlias = Annotated[dict[str, msgspec.Raw], about("For `set_variables`, and to set before a `retry`.")]
+_Element: TypeAlias = Annotated[
+    str, about("For `retry`, `retry_now` and `move_timer`: only the incidents, jobs or timers of this element.")
+]
+_WaitKey: TypeAlias = Annotated[
+    Key | None, about("For `retry_now` and `move_timer`: only the job or timer with this key.", since="1.9.0")
+]
+_WAITS = """
+SELECT w.key FROM elements e CROSS JOIN waits w ON w.owner = e.key CROSS JOIN steps s ON s.id = w.step
+    LEFT JOIN step_details d ON d.id = w.step LEFT JOIN steps event ON event.id = d.event_step
+WHERE e.instance = ? AND +e.ended_at IS NULL AND ? IN ('', s.element_id, event.element_id) AND coalesce(w.key = ?, 1)"""
 _AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
 _LAST_WRITE = """
 SELECT coalesce(max(changed_at), 0) FROM variables
@@ -149,7 +162,7 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
 class Retry(VariableAction, tag="retry", kw_only=True, omit_defaults=True):
     """Resolves the incidents, or only some of them. It first sets variables, and the retries of failed jobs."""
 
-    element: Annotated[str, about("For `retry`: only the incidents at this element.")] = ""
+    element: _Element = ""
     retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about("For `retry`: 1 by default.")] = 1
     incidents: Annotated[
         frozenset[Key] | None, about("For `retry`: only the incidents with these keys.", maxItems=1000)
@@ -338,6 +351,70 @@ class Modify(Action, tag="modify", kw_only=True):
         return next(filter(None, (it.find_problem(database, instance, last_key) for it in self.moves)), "")
 
 
+class TimingAction(Action, kw_only=True):
+    """Changes when an instance continues. Its command can be repeated, so only the engine's answer confirms it."""
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        return "The engine has not confirmed the change."
+
+
+class Suspend(TimingAction, tag="suspend", kw_only=True):
+    """Suspends the instance with its callers and all that they have called."""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        return [commands.change_suspension(instance, is_suspended=True)]
+
+
+class Resume(TimingAction, tag="resume", kw_only=True):
+    """Ends a suspension."""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        return [commands.change_suspension(instance, is_suspended=False)]
+
+
+class RetryNow(TimingAction, tag="retry_now", kw_only=True):
+    """Ends the wait of failed jobs that have retries left."""
+
+    element: _Element = ""
+    wait_key: _WaitKey = None
+    job_type: Annotated[str, about("For `retry_now`: only the jobs of this type.", since="1.9.0", exact=True)] = ""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        query = f"{_WAITS} AND +w.state = 'retrying' AND ? IN ('', w.name)"
+        keys = [key for (key,) in database.execute(query, (instance, self.element, self.wait_key, self.job_type))]
+        if not keys:
+            raise NothingToDo("It has no such job that waits for its next attempt.")
+        return [commands.end_backoffs(instance, keys)]
+
+
+class MoveTimer(TimingAction, tag="move_timer", kw_only=True):
+    """Gives timers another due time."""
+
+    element: _Element = ""
+    wait_key: _WaitKey = None
+    due_at: Annotated[datetime, about("For `move_timer`: the new due time.", since="1.9.0")] | None = None
+    by_ms: Annotated[
+        int,
+        msgspec.Meta(ge=-(10**13), le=10**13),
+        about("For `move_timer`, instead of `due_at`: this much later, or earlier if it is negative.", since="1.9.0"),
+    ] = 0
+    # See `TimerMove`.
+    change_id: Annotated[str, about(internal=True)] = ""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        query = f"{_WAITS} AND +w.kind = 'timer' AND +w.due"
+        keys = [key for (key,) in database.execute(query, (instance, self.element, self.wait_key))]
+        if not keys:
+            raise NothingToDo("It waits for no such timer.")
+        due = None if self.due_at is None else to_ms(self.due_at)
+        return [commands.move_timers(instance, TimerMove(keys, due, self.by_ms, self.change_id))]
+
+
 class Delete(Action, tag="delete", kw_only=True):
     """Deletes the history of an instance that has ended. That needs no command, and so no plan."""
 
@@ -346,6 +423,6 @@ class DeleteEvaluation(Delete, tag="delete_evaluation", kw_only=True):
     """Its items are evaluations of decisions."""
 
 
-AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate
+AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate | Suspend | Resume | RetryNow | MoveTimer
 # Only batch operations have the others. The right to repair must not include that to delete.
 StoredAction: TypeAlias = AnyAction | Modify | Delete | DeleteEvaluation

@@ -12,13 +12,15 @@ _TYPE: Final = choice(
     {
         "CANCEL_PROCESS_INSTANCE": "r.type = 'cancel'",
         "MIGRATE_PROCESS_INSTANCE": "r.type = 'migrate'",
-        "MODIFY_PROCESS_INSTANCE": "r.type IN ('move', 'modify')",
+        "MODIFY_PROCESS_INSTANCE": "r.type IN ('move', 'modify', 'move_timer')",
         "RESOLVE_INCIDENT": "r.type = 'retry'",
         "UPDATE_VARIABLE": "r.type = 'set_variables'",
         "DELETE_PROCESS_INSTANCE": "r.type = 'delete'",
         "DELETE_DECISION_INSTANCE": "r.type = 'delete_evaluation'",
         **dict.fromkeys(("ADD_VARIABLE", "DELETE_DECISION_DEFINITION", "DELETE_PROCESS_DEFINITION"), ""),
-        **dict.fromkeys(("RESUME_PROCESS_INSTANCE", "SUSPEND_PROCESS_INSTANCE", "UPDATE_JOB"), ""),
+        "RESUME_PROCESS_INSTANCE": "r.type = 'resume'",
+        "SUSPEND_PROCESS_INSTANCE": "r.type = 'suspend'",
+        "UPDATE_JOB": "r.type = 'retry_now'",
     }
 )
 # A cell that has not confirmed a stop may still be changing instances.

@@ -11,7 +11,15 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, SEARCH, Forwarding, Router, Spread
+from flowplane_engine.protocol.routes.declaration import (
+    CHANGE,
+    FIRST_SEARCHES,
+    FIRST_SUSPENSIONS,
+    SEARCH,
+    Forwarding,
+    Router,
+    Spread,
+)
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Key
 from flowplane_engine.view.actions.repairs.actions import (
@@ -21,16 +29,19 @@ from flowplane_engine.view.actions.repairs.actions import (
     Migrate,
     Modify,
     Move,
+    Resume,
     Retry,
     StoredAction,
+    Suspend,
 )
 from flowplane_engine.view.actions.repairs.batch_filters import select_keys
 from flowplane_engine.view.actions.repairs.batch_searches import BATCH_ITEMS, BATCHES
-from flowplane_engine.view.actions.repairs.routes import RepairRequest, add_repair, confirm_state
+from flowplane_engine.view.actions.repairs.routes import RepairRequest, add_repair, check_timing, confirm_state
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.view.actions.repairs.selection import make_share
 from flowplane_engine.view.actions.repairs.shares import RepairShare
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
+from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.searches.decisions import DECISION_INSTANCES
 from flowplane_engine.view.queries.searches.instances import INSTANCES
@@ -49,6 +60,8 @@ UNION ALL SELECT 1 FROM decision_files WHERE key = :key"""
 _TARGETS: Final[dict[type, tuple[Searchable, str]]] = {
     Cancel: (INSTANCES, f"{_RUNS} AND i.caller IS NULL"),
     Retry: (INSTANCES, _SHOWS_INCIDENT),
+    Suspend: (INSTANCES, f"{_RUNS} AND NOT {is_suspended('i.key')}"),
+    Resume: (INSTANCES, f"{_RUNS} AND {is_suspended('i.key')}"),
     Migrate: (INSTANCES, _RUNS),
     Modify: (INSTANCES, _RUNS),
     Delete: (INSTANCES, f"NOT {_RUNS}"),
@@ -85,13 +98,18 @@ class _Modification(msgspec.Struct, rename="camel"):
 
 async def _start(action: StoredAction, request: RepairRequest) -> object:
     request.read_body(_Selection)
+    check_timing(request, action)
     return await _add(request, action, await _select_share.run_in_all(request, action))
 
 
 @CellRoute(route, "/batch-matches", reads_body=True)
 def _select_share(request: RepairRequest, action: StoredAction) -> RepairShare:
     resource, scope = _TARGETS[type(action)]
-    keys = select_keys(request.database, resource, request.read_body(_Selection).filter, scope)
+    conditions = request.read_body(_Selection).filter
+    if isinstance(action, Resume) and conditions.get("state") in ("ACTIVE", {"$eq": "ACTIVE"}):
+        # Applications resume with the filter with which they have suspended.
+        conditions["state"] = "SUSPENDED"
+    keys = select_keys(request.database, resource, conditions, scope)
     return make_share(request, action, keys)
 
 
@@ -219,6 +237,17 @@ route.add(
     audit_name="start_repair",
     forwarding=_BY_FILTER,
 )
+for _path, _action in (("/process-instances/suspension", Suspend()), ("/process-instances/resumption", Resume())):
+    route.add(
+        "POST",
+        _path,
+        partial(_start, _action),
+        since=FIRST_SUSPENSIONS,
+        scopes=(Scope.WRITE,),
+        needs=Scope.READ_INSTANCES,
+        audit_name="start_repair",
+        forwarding=_BY_FILTER,
+    )
 route.add(
     "POST",
     "/process-instances/deletion",

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
@@ -17,8 +18,10 @@ from flowplane_engine.support.nesting import TOO_DEEP, is_too_deep
 from flowplane_engine.view.actions.repairs import schemas
 from flowplane_engine.view.actions.repairs.actions import (
     AnyAction,
+    MoveTimer,
     SetVariables,
     StoredAction,
+    TimingAction,
     VariableAction,
 )
 from flowplane_engine.view.actions.repairs.dry_runs import preview_repair
@@ -73,6 +76,7 @@ async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schem
     if (body.instances is None) == (body.filter is None):
         raise Refused("Give either the keys of the instances, or a filter.")
     _check_variables(request, body.action)
+    check_timing(request, body.action)
     if body.filter is None:
         instances = list(dict.fromkeys(body.instances or ()))
     else:
@@ -142,6 +146,15 @@ def _receive_handover(request: RepairRequest) -> ShareReports:
 @route("POST", MISSING_SHARES_PATH, **BETWEEN_CELLS)
 async def _send_missing_shares(request: RepairRequest) -> None:
     await request.view.handover.send_missing_shares(msgspec.json.decode(request.body, type=int))
+
+
+def check_timing(request: RepairRequest, action: StoredAction) -> None:
+    """Raise `Refused` for a `TimingAction` that is incomplete, or that a node or another cell would not know."""
+    if isinstance(action, MoveTimer) and bool(action.due_at) == bool(action.by_ms):
+        raise Refused("Give either action.due_at, or an action.by_ms other than 0.")
+    if isinstance(action, TimingAction) and request.view.follower.progress.common_format < OUTAGES_FORMAT:
+        detail = "This action needs release 1.9.0 on all nodes. Nothing was changed. Try again after the upgrade."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
 
 
 def _check_variables(request: RepairRequest, action: AnyAction) -> None:

@@ -22,11 +22,13 @@ from flowplane_engine.view.actions.repairs.actions import (
     Delete,
     Modify,
     Move,
+    MoveTimer,
     NothingToDo,
     RepairFailed,
     Retry,
     SetVariables,
     StoredAction,
+    TimingAction,
     VariableAction,
 )
 from flowplane_engine.view.actions.repairs.shares import (
@@ -164,6 +166,8 @@ class RepairRunner:
         if isinstance(action, VariableAction):
             can_note = action.expressions and self._follower.progress.common_format >= OUTAGES_FORMAT
             action = msgspec.structs.replace(action, change_id=uuid.uuid4().hex if can_note else "")
+        elif isinstance(action, MoveTimer):
+            action = msgspec.structs.replace(action, change_id=uuid.uuid4().hex)
         kind = action.__struct_config__.tag
         now = origin.created_at
         with transaction(database):
@@ -351,6 +355,9 @@ class RepairRunner:
             commands = await self._guard(action, repair, instance, commands)
         for command in commands:
             reply = await self._node.send(command)
+            if isinstance(action, TimingAction) and reply.status == HTTPStatus.NOT_FOUND:
+                self._mark(repair, instance, "skipped", reply.detail)
+                return
             if not reply.is_success:
                 detail = reply.detail
                 if isinstance(action, VariableAction) and action.expressions:
@@ -413,7 +420,7 @@ class RepairRunner:
         except RepairFailed as failure:
             self._mark(repair, instance, "failed", str(failure))
             return
-        if not problem:
+        if not problem or (isinstance(action, TimingAction) and self._answers.get((repair, instance))):
             self._mark(repair, instance, "succeeded")
         elif abs(age) > _PATIENCE_MS:
             self._settle(action, repair, instance, last_key, problem)

@@ -165,6 +165,14 @@ MIGRATIONS: Final = {
         ),
     ),
     60: Migration(shared_values.TABLES, statements=shared_values.STATEMENTS),
+    # Each instance of a suspended tree. A row may outlast its instance's end.
+    64: Migration(
+        tables={"suspensions": "(instance INTEGER PRIMARY KEY, since INT)"},
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_suspension AFTER DELETE ON instances
+                BEGIN DELETE FROM suspensions WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -11,6 +11,7 @@ from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.camunda7.names import CANDIDATES_PATH
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
+from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.tables.open_jobs import (
     BYTES_PER_JOB,
@@ -22,6 +23,7 @@ from flowplane_engine.view.queries.camunda7.filters import (
     COMMON,
     EXACT_CASE,
     among,
+    by_suspension,
     equal,
     inside,
     of_variables,
@@ -38,6 +40,7 @@ from flowplane_engine.view.queries.camunda7.members import (
     in_process_variables,
     locate,
     sort_by,
+    suspension_of,
 )
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings
@@ -66,6 +69,7 @@ _TASK: Final = {
     "activityInstanceId": column(activity_instance_of("w.owner")),
     "processDefinitionVersionTag": of_step("dd.version_tag", "w.step"),
     "businessKey": business_key_of("q.instance"),
+    "suspended": suspension_of("q.instance"),
 }
 _TASKS: Final = Listing(
     "external task",
@@ -74,7 +78,7 @@ _TASKS: Final = Listing(
     "1",
     "q.started_at, q.key",
     _TASK,
-    constants={"suspended": False, "tenantId": None},
+    constants={"tenantId": None},
     filters={
         **filter_by({"externalTaskId": _TASK["id"], **_PLACE}),
         "topicName": equal(_TASK["topicName"]),
@@ -90,6 +94,7 @@ _TASKS: Final = Listing(
         "processVariables": _BY_VARIABLES,
         **EXACT_CASE,
         **COMMON,
+        **by_suspension("q.instance"),
     },
     sorts=sort_by("id", "lockExpirationTime", "createTime", *_PLACE, taskPriority="priority"),
 )
@@ -142,7 +147,7 @@ def _choose_queues(candidates: Listing, query: Json) -> Listing:
 _CANDIDATES: Final = Listing(
     "external task",
     "open_jobs q",
-    "q.is_ready",
+    f"q.is_ready AND NOT {is_suspended('q.instance')}",
     "q.created_at, q.key",
     {
         "key": column("q.key", NUMBER),

@@ -12,6 +12,7 @@ import msgspec
 
 from flowplane_engine.protocol.searches.filters import MAX_CONDITIONS
 from flowplane_engine.protocol.searches.operators import read_text
+from flowplane_engine.view.history.suspensions import SUSPENDED, is_suspended
 from flowplane_engine.view.queries.searches.operators import (
     TEXT,
     Bindings,
@@ -157,7 +158,12 @@ def _compile_condition(within: str | Related, condition: Any, values: Bindings) 
     return surround(within, f"v.name = {values.add(name)} AND {test}", values)
 
 
+def by_suspension(instance: str) -> dict[str, FieldFilter]:
+    """Return the filters for what belongs to a running instance, from the column with that instance's key."""
+    return {"active": only(f"NOT {is_suspended(instance)}"), "suspended": only(f"{instance} IN ({SUSPENDED})")}
+
+
 ALL: Final = only("1")
-# Nothing has a tenant or is suspended.
+# Nothing has a tenant, and no definition is suspended.
 COMMON: Final = {"withoutTenantId": ALL, "active": ALL, "suspended": only("0")}
 EXACT_CASE: Final = dict.fromkeys(("variableNamesIgnoreCase", "variableValuesIgnoreCase"), never_true)

@@ -5,9 +5,18 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from flowplane_engine.view.queries.camunda7.filters import ALL, COMMON, among, equal, like, only, with_operator
+from flowplane_engine.view.queries.camunda7.filters import (
+    ALL,
+    COMMON,
+    among,
+    by_suspension,
+    equal,
+    like,
+    only,
+    with_operator,
+)
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, get_item, make_router
-from flowplane_engine.view.queries.camunda7.members import ID, MOMENT, filter_by, locate, pick, sort_by
+from flowplane_engine.view.queries.camunda7.members import ID, MOMENT, filter_by, locate, pick, sort_by, suspension_of
 from flowplane_engine.view.queries.searches.operators import NUMBER
 from flowplane_engine.view.queries.searches.resource import column
 
@@ -53,6 +62,7 @@ _JOB: Final = {
     "createTime": column("x.since", MOMENT),
     "retries": column("x.is_timer", NUMBER),
     "exceptionMessage": column("x.message"),
+    "suspended": suspension_of("x.instance"),
     "failedActivityId": column(f"iif(x.is_timer, NULL, {_JOB_PLACE['activityId'].sql})"),
 }
 _TIMERS: Final = """SELECT key, owner, instance, step, since, due, NULL AS message, 1 AS is_timer FROM waits
@@ -65,7 +75,7 @@ _JOBS: Final = Listing(
     "1",
     "x.since, x.key",
     _JOB,
-    constants={"jobDefinitionId": None, "suspended": False, "priority": 0, "tenantId": None, "batchId": None},
+    constants={"jobDefinitionId": None, "priority": 0, "tenantId": None, "batchId": None},
     filters={
         "jobId": equal(_JOB["id"]),
         "jobIds": among(_JOB["id"]),
@@ -77,6 +87,7 @@ _JOBS: Final = Listing(
         "failedActivityId": equal(_JOB["failedActivityId"]),
         "includeJobsWithoutTenantId": ALL,
         **COMMON,
+        **by_suspension("x.instance"),
     },
     sorts=sort_by(
         "executionId",

@@ -32,9 +32,16 @@ from flowplane_engine.view.queries.camunda7.members import (
     locate,
     shown_as,
     sort_by,
+    suspension_of,
 )
 from flowplane_engine.view.queries.camunda7.models import name_activity_types
-from flowplane_engine.view.queries.searches.instances import ELEMENT_STATES, ELEMENTS, INSTANCES, OPEN_INCIDENTS
+from flowplane_engine.view.queries.searches.instances import (
+    ELEMENT_STATES,
+    ELEMENTS,
+    INSTANCES,
+    OPEN_INCIDENTS,
+    RUNNING_STATES,
+)
 from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings, FieldFilter, Related
 from flowplane_engine.view.queries.searches.places import has_root, of_definition, of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, choice, column, flag, lookup
@@ -65,6 +72,8 @@ _FILTERS: Final = {
     "variables": of_variables(in_process_variables("i.key")),
     **EXACT_CASE,
     **COMMON,
+    "active": only(RUNNING_STATES["ACTIVE"]),
+    "suspended": only(RUNNING_STATES["SUSPENDED"]),
 }
 
 
@@ -91,8 +100,14 @@ _RUNNING: Final = Listing(
     "instances i",
     _RUNS,
     "i.started_at, i.key",
-    {"id": _ID, "definitionId": _DEFINITION, "definitionKey": _PROCESS, "businessKey": _BUSINESS_KEY},
-    constants={"links": (), "caseInstanceId": None, "ended": False, "suspended": False, "tenantId": None},
+    {
+        "id": _ID,
+        "definitionId": _DEFINITION,
+        "definitionKey": _PROCESS,
+        "businessKey": _BUSINESS_KEY,
+        "suspended": suspension_of("i.key"),
+    },
+    constants={"links": (), "caseInstanceId": None, "ended": False, "tenantId": None},
     filters={
         "businessKey": equal(_BUSINESS_KEY),
         "businessKeyLike": like(_BUSINESS_KEY),
@@ -110,7 +125,7 @@ _RUNNING: Final = Listing(
 )
 
 _STATES: Final = {
-    "ACTIVE": _RUNS,
+    **RUNNING_STATES,
     "COMPLETED": "likelihood(i.state = 'completed', 0.1)",
     "EXTERNALLY_TERMINATED": "likelihood(i.state = 'canceled', 0.1)",
 }
@@ -163,7 +178,6 @@ _HISTORIC: Final = Listing(
         **_filter_period(_HISTORIC_MEMBERS),
         **_FILTERS,
         "unfinished": only(_RUNS),
-        "active": only(_RUNS),
         "completed": only(_STATES["COMPLETED"]),
         "externallyTerminated": only(_STATES["EXTERNALLY_TERMINATED"]),
     },

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.camunda7.names import read_date, read_id, write_date
 from flowplane_engine.protocol.searches.operators import read_business_id
+from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.queries.camunda7.filters import among, equal
 from flowplane_engine.view.queries.searches.operators import TIME, FieldFilter, Related, ValueKind
 from flowplane_engine.view.queries.searches.places import of_step
-from flowplane_engine.view.queries.searches.resource import ResultMember, column, lookup
+from flowplane_engine.view.queries.searches.resource import ResultMember, column, flag, lookup
 from flowplane_engine.view.queries.searches.variables import in_variables
 
 if TYPE_CHECKING:
@@ -34,6 +35,11 @@ def shown_as(member: ResultMember, sql: str) -> ResultMember:
 def business_key_of(instance: str) -> ResultMember:
     """Return an instance's business key."""
     return lookup("b.id", ValueKind(read_business_id, str), _BUSINESS_KEYS, "b.instance", instance)
+
+
+def suspension_of(instance: str) -> ResultMember:
+    """Return whether a running instance is suspended."""
+    return flag(is_suspended(instance))
 
 
 def activity_instance_of(element: str) -> str:

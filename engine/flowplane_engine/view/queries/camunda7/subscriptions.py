@@ -17,6 +17,7 @@ from flowplane_engine.view.queries.camunda7.members import (
     locate,
     pick,
     sort_by,
+    suspension_of,
 )
 from flowplane_engine.view.queries.searches.definitions import IS_LATEST
 from flowplane_engine.view.queries.searches.operators import NUMBER, Bindings
@@ -74,7 +75,7 @@ _RECEIVERS: Final = Listing(
     "waits w JOIN subscriptions u ON u.key = w.key",
     "likelihood(w.kind = 'message', 0.9)",
     "+w.key",
-    {"id": column("w.key", NUMBER), "instance": column("u.instance", NUMBER)},
+    {"id": column("w.key", NUMBER), "instance": column("u.instance", NUMBER), "suspended": suspension_of("u.instance")},
     constants={},
     filters={
         "eventName": equal(column("w.name", share=0.5)),

@@ -14,6 +14,7 @@ from flowplane_engine.view.queries.camunda7.filters import (
     COMMON,
     EXACT_CASE,
     among,
+    by_suspension,
     equal,
     inside,
     like,
@@ -32,6 +33,7 @@ from flowplane_engine.view.queries.camunda7.members import (
     locate,
     pick,
     sort_by,
+    suspension_of,
 )
 from flowplane_engine.view.queries.camunda7.models import describe_tasks
 from flowplane_engine.view.queries.searches.operators import NUMBER, Related
@@ -85,6 +87,7 @@ _TASK: Final = {
     **pick(_PLACE, "executionId", "processDefinitionId", "processInstanceId"),
     "taskDefinitionKey": _PLACE["activityId"],
     "formKey": column("t.external_form"),
+    "suspended": suspension_of("t.instance"),
     "camundaFormRef": column("nullif(t.form_id, '')"),
 }
 
@@ -121,7 +124,6 @@ _TASKS: Final = Listing(
     constants={
         **dict.fromkeys(("owner", "lastUpdated", "delegationState", "parentTaskId", "tenantId")),
         **dict.fromkeys(("caseExecutionId", "caseDefinitionId", "caseInstanceId")),
-        "suspended": False,
         "taskState": "Created",
     },
     filters={
@@ -159,6 +161,7 @@ _TASKS: Final = Listing(
         "taskVariables": of_variables(in_variables("t.instance", "t.owner")),
         **EXACT_CASE,
         **COMMON,
+        **by_suspension("t.instance"),
     },
     sorts=sort_by(
         "id",

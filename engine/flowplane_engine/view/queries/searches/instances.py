@@ -12,6 +12,7 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.history.details import ELEMENT_TYPES
+from flowplane_engine.view.history.suspensions import SUSPENDED, is_suspended
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, Related, compare, refuse, whether
 from flowplane_engine.view.queries.searches.pages import IN_ALL_CELLS, get, read_query, search
@@ -74,6 +75,11 @@ _OF_ELEMENTS: Final = {
 _WITH_ELEMENT: Final = f"""EXISTS (
     SELECT 1 FROM elements e INDEXED BY elements_by_instance WHERE e.instance = i.key AND {ELEMENTS.where} AND {{}})"""
 _RUNS: Final = "likelihood(i.state = 'active', 0.1)"
+_SUSPENSIONS: Final = "suspensions z CROSS JOIN instances zi ON zi.key = z.instance AND +zi.state = 'active'"
+RUNNING_STATES: Final = {
+    "ACTIVE": f"{_RUNS} AND NOT {is_suspended('i.key')}",
+    "SUSPENDED": f"+i.state = 'active' AND i.key IN ({SUSPENDED})",
+}
 OPEN_INCIDENTS: Final = Related(
     "i.key",
     "SELECT n.instance FROM incidents n WHERE n.ended_at IS NULL AND {}",
@@ -103,13 +109,12 @@ INSTANCES: Final = Searchable(
         "processDefinitionVersionTag": of_definition("dd.version_tag", "i.definition"),
         "startDate": column("i.started_at", TIME, is_required=True),
         "endDate": replace(column("i.ended_at", TIME), if_missing=_RUNS),
-        "suspendedDate": column("NULL", TIME),
+        "suspendedDate": lookup("z.since", TIME, _SUSPENSIONS, "z.instance", "i.key"),
         "state": choice(
             {
-                "ACTIVE": _RUNS,
+                **RUNNING_STATES,
                 "COMPLETED": "likelihood(i.state = 'completed', 0.1)",
                 "TERMINATED": "likelihood(i.state = 'canceled', 0.1)",
-                "SUSPENDED": "",
             }
         ),
         "hasIncident": flag(

@@ -1,0 +1,118 @@
+"""Immediate retries, moved timers, suspensions and paused job types, with a real engine behind the console."""
+
+from datetime import datetime, timedelta
+
+import pytest
+
+from embedded.http_client import wait_for
+from provisioning.models import Cluster
+from tests.console.pages import text_of
+from tests.console.workflows.test_flow_control import cluster, view
+from tests.views import view_engine
+
+__all__ = ["cluster", "view", "view_engine"]
+
+pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
+
+
+def start(engine, process, count=2):
+    engine.deploy(process)
+    return [engine.start(process) for _ in range(count)]
+
+
+def take(engine, job_type):
+    poll = {"type": job_type, "timeout": 600_000, "maxJobsToActivate": 9, "requestTimeout": -1}
+    return engine.command("jobs/activation", poll)["jobs"]
+
+
+def confirm(client, url, **fields):
+    """Submit a repair's form as its page has filled it, and return the page that shows its end."""
+    filled = {it.name: it.value() for it in client.get(url).context["form"] if it.value()}
+    response = client.post(url, filled | fields)
+    assert response.status_code == 302, response.context["form"].errors
+
+    def has_ended():
+        return client.get(response.url).context["repair"]["state"] not in ("pending", "running") or None
+
+    wait_for(has_ended, seconds=60, what="The repair")
+    return text_of(client, response.url)
+
+
+def test_waiting_retries_are_shown_and_released(view, view_engine, browser, bob):
+    client = browser(bob)
+    first, *_ = start(view_engine, "outage", 3)
+    for job in take(view_engine, "outage"):
+        view_engine.command(f"jobs/{job['jobKey']}/failure", {"retries": 2, "retryBackOff": 7_200_000})
+    assert "Retry 3 now" in text_of(client, f"{view}/jobs")
+    assert "retry such jobs now" in text_of(client, f"{view}/repairs/new/retry?process=outage")
+    page = client.get(f"{view}/instances/{first}")
+    assert "its next attempt is at" in page.text
+
+    confirm(client, dict(page.context["waiting"]["items"][0]["actions"])["Retry now"])
+
+    assert [job["retries"] for job in take(view_engine, "outage")] == [2]
+    assert "Immediate retry of 2 instances" in confirm(client, f"{view}/repairs/new/retry_now?job_type=outage")
+    assert len(take(view_engine, "outage")) == 2
+
+
+def test_timers_are_moved_by_a_duration_and_to_a_time(view, view_engine, browser, api, bob):
+    def list_times():
+        timers = api(bob).get(f"/api/v1{view}/timers?process=deadline").json()["items"]
+        return [datetime.fromisoformat(timer["due_at"]) for timer in timers]
+
+    client = browser(bob)
+    first, second = start(view_engine, "deadline")
+    before = list_times()
+    url = f"{view}/repairs/new/move_timer"
+    assert "exactly one" in client.post(f"{url}?process=deadline", {"timer": "late"}).text
+
+    confirm(client, f"{url}?process=deadline&timer=late", timer="late", later="2 days")
+
+    assert list_times() == [time + timedelta(days=2) for time in before]
+    body = {"action": {"type": "move_timer", "due_at": "2031-01-01T12:00:00+02:00"}, "instances": [second]}
+    assert api(bob).post(f"/api/v1{view}/repairs", body, format="json").status_code == 202
+    assert "Timer moved by" in confirm(client, f"{url}?instance={first}", timer="late", due_at="2031-01-01T10:00")
+    assert list_times() == [datetime.fromisoformat("2031-01-01T10:00Z")] * 2
+
+
+def test_instances_are_suspended_and_resumed(view, view_engine, browser, bob):
+    client = browser(bob)
+    first, _ = start(view_engine, "frozen")
+
+    confirm(client, f"{view}/repairs/new/suspend?process=frozen")
+
+    assert not take(view_engine, "frozen")
+    shown = text_of(client, f"{view}/instances/{first}")
+    assert "Resume instance" in shown
+    assert "Complete job" not in shown
+    assert "Resumed by" in confirm(client, f"{view}/repairs/new/resume?instance={first}")
+    assert client.get(f"{view}/instances?state=suspended").context["instances"]["total"] == 1
+    (stall,) = [it for it in client.get(f"{view}/attention").context["stalls"]["items"] if "resume_url" in it]
+    confirm(client, stall["resume_url"])
+    assert len(take(view_engine, "frozen")) == 2
+
+
+@pytest.mark.parametrize(("process", "limit", "expected"), [("free", {}, 2), ("slow", {"jobs_per_minute": "1"}, 1)])
+def test_a_job_type_keeps_its_limit_through_a_pause(view, view_engine, browser, bob, process, limit, expected):
+    client = browser(bob)
+    url = f"{view}/job-limit?type={process}"
+    start(view_engine, process)
+    client.post(url, limit)
+
+    assert "Resume jobs" in client.post(url, {"pause": "yes"}, follow=True).text
+
+    assert not take(view_engine, process)
+    client.post(url, {"pause": "no"})
+    assert len(take(view_engine, process)) == expected
+
+
+def test_an_earlier_engine_is_named(view, cluster, browser, api, bob):
+    Cluster.objects.filter(pk=cluster.pk).update(release="1.8.0")
+
+    answers = [
+        browser(bob).get(f"{view}/repairs/new/suspend?process=any"),
+        api(bob).post(f"/api/v1{view}/repairs", {"action": {"type": "resume"}, "instances": ["1"]}, format="json"),
+        api(bob).post(f"/api/v1{view}/job-limits", {"type": "pay", "is_paused": True}, format="json"),
+    ]
+
+    assert all(answer.status_code == 409 and "1.9.0" in answer.text for answer in answers)
