@@ -59,6 +59,7 @@ urlpatterns = [
     path(f"{_CLUSTER}/maintenance/reset", maintenance.reset, name="cluster_maintenance_reset"),
     path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/apply", maintenance.apply, name="maintenance_apply"),
     path(f"{_CLUSTER}/maintenance/<uuid:maintenance_id>/postpone", maintenance.postpone, name="maintenance_postpone"),
+    path(f"{_CLUSTER}/sleep", sleep.when_unused, name="cluster_sleep_when_unused"),
     path(f"{_CLUSTER}/sleep-calendar", sleep.calendar, name="cluster_sleep_calendar"),
     path(f"{_CLUSTER}/sleep-calendar/remove", sleep.calendar_remove, name="cluster_sleep_calendar_remove"),
     path(f"{_CLUSTER}/delete", clusters.cluster_delete, name="cluster_delete"),

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import assert_never
 
+from flowplane_shared.sleep import SleepPhase
 from provisioning.domain import restarts
 from provisioning.domain.cells import cell_of, count_cells, count_majorities
 from provisioning.domain.data_loss import DataLoss
@@ -158,6 +160,14 @@ Action = (
 )
 
 
+class SleepAction(Enum):
+    """What the sleep of an unused cluster needs. It belongs to no operation, and so has no step."""
+
+    SEND_SETTING = auto()
+    SLEEP = auto()
+    WAKE = auto()
+
+
 def next_action(desired: DesiredCluster, observed: ObservedCluster, health: Health | None = None) -> Action | None:
     """Return the single next action that brings `observed` closer to `desired`; None means converged.
 
@@ -191,6 +201,25 @@ def plan_backup(observed: ObservedCluster, health: Health) -> Action | None:
     if observed.backup is TaskState.RUNNING or not health.serves:
         return Wait(StepKind.TAKE_BACKUP)
     return TakeBackup()
+
+
+def plan_sleep(desired: DesiredCluster, observed: ObservedCluster, *, is_needed: bool) -> SleepAction | None:
+    """Return what to do before the next action. A cluster that is to stop is stopped in its sleep.
+
+    `is_needed` says whether Flowplane has anything to do with the cluster.
+    """
+    sleep = observed.sleep
+    if sleep.phase is None or desired.lifecycle is not Lifecycle.RUNNING:
+        return None
+    may_sleep = desired.sleeps_when_unused and observed.can_sleep and not is_needed
+    if sleep.is_away and not may_sleep:
+        return SleepAction.WAKE
+    if desired.sleeps_when_unused == (sleep.phase is SleepPhase.OFF):
+        return SleepAction.SEND_SETTING
+    may_lose_calls = observed.wakes_slowly and sleep.has_senders and not desired.sleeps_with_webhooks
+    if may_sleep and not may_lose_calls and sleep.phase in (SleepPhase.READY, SleepPhase.CLOSED):
+        return SleepAction.SLEEP
+    return None
 
 
 def is_applied(desired: DesiredCluster, observed: ObservedCluster) -> bool:

@@ -24,6 +24,8 @@ var cluster = kind{
 		"release":                optionalText,
 		"is_protected":           optionalFlag,
 		"recovers_automatically": optionalFlag,
+		"sleeps_when_unused":     optionalFlag,
+		"sleeps_with_webhooks":   optionalFlag,
 		"archive_days":           optionalNumber,
 		"backup_every_hours":     optionalNumber,
 		"backups_kept":           optionalNumber,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import astuple, replace
 from datetime import UTC, datetime
 from uuid import UUID
@@ -12,14 +12,14 @@ from billing.enums import Meter
 from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, Forecast, price_forecast, project_usage
-from billing.pricing.rating import Charge, rate
+from billing.pricing.rating import Charge, rate, rate_month
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
-from billing.selectors.statements import MonthlyStatement, measure_months
+from billing.selectors.statements import MonthlyStatement, measure_months, measure_terms
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import group_levels, measure_usage, query_open_spans
 
-__all__ = ["Forecast", "estimate_saving", "forecast_months", "list_month_windows"]
+__all__ = ["Forecast", "estimate_saving", "forecast_months", "list_month_windows", "price_further_usage"]
 
 
 def forecast_months(organization_ids: Collection[UUID], now: datetime) -> dict[UUID, tuple[MonthlyStatement, Forecast]]:
@@ -83,3 +83,14 @@ def estimate_saving(
         return _sum(rate(terms, [*others, running], until=period.until))
 
     return price(1) - price(1 - share_asleep), currency
+
+
+def price_further_usage(organization_id: UUID, period: Period, further: Sequence[Usage], *, until: datetime) -> int:
+    """Return how much more a month would have cost so far. If its terms have changed, they share the usage by time."""
+    measured = measure_terms(load_currencies([organization_id], period), period, until=until)[organization_id]
+    seconds = [max((min(terms.until, until) - terms.since).total_seconds(), 0) for terms, _ in measured]
+    enlarged = []
+    for (terms, usage), own_seconds in zip(measured, seconds, strict=True):
+        share = own_seconds / (sum(seconds) or 1)
+        enlarged.append((terms, [*usage, *(replace(it, quantity=round(it.quantity * share)) for it in further)]))
+    return _sum(rate_month(enlarged, until=until)) - _sum(rate_month(measured, until=until))

@@ -12,6 +12,7 @@ from billing.selectors.budgets import find_budget
 from billing.selectors.reports import report_usage
 from console.billing.cost_plot import STYLES, plot_cost
 from console.views.common import organization_page
+from provisioning.selectors.sleep_savings import find_sleep_saving
 from tenants.actor import Actor
 
 
@@ -41,4 +42,7 @@ def usage(request: HttpRequest, actor: Actor) -> HttpResponse:
         ],
         "gaps": [(names.get(gap.resource_id, "A cluster"), gap) for gap in report.gaps],
     }
+    if saving := find_sleep_saving(actor, report.period, report.until):
+        slept = [(name, describe_quantity(Meter.RUNNING_TIME, seconds)) for name, seconds in saving.seconds]
+        context |= {"slept": slept, "saved": saving.amount}
     return render(request, "console/billing/usage.html", context)

@@ -18,6 +18,7 @@ from provisioning import policy
 from provisioning.domain.enums import Stage
 from provisioning.domain.layouts import DataLayout, backup_numbers, fits_cells
 from provisioning.domain.releases import Feature, supports, version_order
+from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import ClusterRequest
 from provisioning.selectors import BackupDetail, PointInTime, downgrades_of, revives_erased_data
 from tenants.naming import MAX_NAME_LENGTH
@@ -57,6 +58,13 @@ class ClusterForm(forms.Form):
     )
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
+    sleeps_when_unused = forms.BooleanField(
+        label="Sleep when unused",
+        required=False,
+        initial=True,
+        help_text="For a development cluster with one node. The first call after a sleep waits for some seconds, and "
+        "alerts about unusual waits come later.",
+    )
     tags = TagsField()
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
     from_cluster = forms.UUIDField(required=False, widget=forms.HiddenInput)
@@ -65,6 +73,7 @@ class ClusterForm(forms.Form):
     def __init__(self, *args: Any, catalogue: Any, source: CopySource | None = None, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         compatible = _SourceFilter(source)
+        self._nodes = {size.slug: size.nodes for size in catalogue.sizes}
         self._set_choices("region", _region_choices(list(filter(compatible.region, catalogue.regions))))
         self._set_choices("plan_type", size_choices(filter(compatible.size, catalogue.sizes)))
         self._set_choices("release", list(_release_choices(catalogue.channels, compatible)))
@@ -81,6 +90,7 @@ class ClusterForm(forms.Form):
         channel, release = data["release"].split("/")
         # An empty value means any region. A value with an equals sign is a region label.
         region, label = ("", data["region"]) if "=" in data["region"] else (data["region"], "")
+        can_sleep = data["stage"] == Stage.DEV and not explain_inability(release, self._nodes[data["plan_type"]])
         return ClusterRequest(
             data["name"],
             data["stage"],
@@ -92,6 +102,7 @@ class ClusterForm(forms.Form):
             labels=(label,) if label else (),
             tags=tuple((data["tags"] or {}).items()),
             is_protected=data["stage"] == Stage.PROD,
+            sleeps_when_unused=data["sleeps_when_unused"] and can_sleep,
             alerts_creator=data["stage"] == Stage.PROD,
         )
 

@@ -55,6 +55,7 @@ TOPICS = {
     "docs/run/people.md": ("departure",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit", "sign_in_policy"),
     "docs/run/scim.md": ("scim",),
+    "docs/run/sleep.md": ("cluster_sleep_when_unused",),
     "docs/run/tasks.md": ("form_", "group"),
     "docs/run/working-on-tasks.md": ("view_task", "tasks"),
     "docs/run/view.md": ("view_",),

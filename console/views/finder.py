@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from itertools import islice
 from uuid import UUID
 
@@ -24,6 +25,7 @@ from provisioning import selectors, workflows
 from provisioning.errors import NoView
 from provisioning.selectors import ClusterDetail
 from provisioning.selectors.clusters import cluster_search_texts
+from provisioning.workflows.calls import ViewTokens
 from tenants import selectors as tenancy
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page
@@ -117,27 +119,28 @@ def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
 def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
     """Yield a cluster's processes and monitors, and instances with this key or value. Raises as `workflows.query`."""
     cluster_id, name = detail.row.pk, detail.row.name
+    ask = partial(workflows.query, actor, detail, view_tokens=ViewTokens(is_passive=True))
     if _INSTANCE_KEY.fullmatch(query):
         with suppress(NotFound):
-            workflows.query(actor, detail, f"instances/{query}")
+            ask(f"instances/{query}")
             yield FinderEntry(
                 f"Instance {query}", name, _url("view_instance", cluster_id, query), kind="instance", id=query
             )
             return
-    for process in workflows.query(actor, detail, "processes")["items"]:
+    for process in ask("processes")["items"]:
         url = _url("view_process", cluster_id, process["process_id"])
         yield FinderEntry(
             process["name"], f"Process of {name}", url, process["process_id"], kind="process", id=process["process_id"]
         )
     with suppress(NoView):  # its release has no monitors
-        for monitor in workflows.query(actor, detail, "monitors")["items"]:
+        for monitor in ask("monitors")["items"]:
             url = _url("view_monitor", cluster_id, monitor["id"])
             yield FinderEntry(
                 monitor["name"], f"Monitor of {name}", url, monitor["id"], kind="monitor", id=monitor["id"]
             )
     if query and Permission.VARIABLES_READ in actor.permissions:
         with suppress(NoView):
-            for it in workflows.query(actor, detail, "value-matches", {"value": query})["items"]:
+            for it in ask("value-matches", {"value": query})["items"]:
                 found = f", {it['variable']} = {it['value']}" if it["variable"] else ""
                 title, url = (
                     it["business_key"] or f"Instance {it['instance_key']}",

@@ -14,6 +14,7 @@ from console.workflows.overview import count_latest_starts
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning import policy
 from provisioning.selectors.nodes import query_any_node
+from provisioning.selectors.sleep import wakes_slowly
 from provisioning.workflows.contract import find_read_route
 
 _NEARLY_FULL_PERCENT = 80
@@ -54,8 +55,12 @@ def summary(page: ViewPage) -> HttpResponse:
 @require_GET
 @view_page()
 def capacity(page: ViewPage) -> HttpResponse:
-    """Render the gauges for memory and disk."""
-    return page.render("capacity", {**_read_capacity(page), "refusal": _explain_refusal(page, "capacity")})
+    """Render the gauges for memory and disk, and why a cluster that may sleep is awake."""
+    row = page.cluster.row
+    context = {**_read_capacity(page), "refusal": _explain_refusal(page, "capacity")}
+    if row.sleeps_when_unused and not context["refusal"]:
+        context |= {"sleep": query_any_node(page.actor, row, "sleep"), "wakes_slowly": wakes_slowly(row)}
+    return page.render("capacity", context)
 
 
 def _read_capacity(page: ViewPage) -> Json:

@@ -237,6 +237,20 @@ class ClusterBackend(Protocol):
 
 
 @runtime_checkable
+class CanSleep(Protocol):
+    """A backend whose region wakes a cluster by itself, for a client or at a time. It raises like `ClusterBackend`.
+
+    `stop` and `delete` must work on a sleeping cluster, which never wakes afterwards.
+    """
+
+    def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:
+        """Put a single node to sleep. Return False if it refuses, because it is needed."""
+
+    def wake(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """Start waking it as it was, whatever the desired state says now."""
+
+
+@runtime_checkable
 class HasCertificates(Protocol):
     """A backend that issues its engines' certificates."""
 

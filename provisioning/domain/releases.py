@@ -26,6 +26,7 @@ class Feature(Enum):
     REPLICATION = auto()  # several nodes and partitions, and rolling restarts
     LOG_ARCHIVE = auto()
     ACTIVITY = auto()  # a node says whether it is in use
+    SLEEP = auto()  # an unused single node dozes and sleeps
     REST = auto()
     VIEW = auto()
     NODE_LIST = auto()  # a token for the view may list the nodes
@@ -161,6 +162,7 @@ TABLE = (
             Feature.CHANGE_LOG,
             Feature.DISK_EXPANSION,
             Feature.SOURCE_REWINDS,
+            Feature.SLEEP,
             Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
             Feature.TASK_QUEUES,

@@ -15,6 +15,7 @@ from uuid import UUID
 from provisioning.domain.cells import FIRST_CELL, cell_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.releases import Feature, supports
+from provisioning.domain.sleep import ObservedSleep
 
 # A node writes a snapshot when it stops. After this time it is killed, which loses no data.
 STOP_GRACE_SECONDS = 30.0
@@ -183,6 +184,8 @@ class DesiredCluster:
         is_resizing: a resize is open, which is complete only when all partitions take instances.
         gains_room: that resize gives each node more memory or disk, and less of neither.
         succeeds_with_majority: the open change, if there is one, does not wait for nodes that are down or short.
+        sleeps_when_unused: its owner wants that, and it is able and allowed to. A change restarts nothing.
+        sleeps_with_webhooks: its owner accepts that a sender may give up during a slow wake.
         is_revoking: a revocation of all tokens is open.
         expanded_disk_mib: each node's disk, if that is more than the size's. A change restarts nothing.
     """
@@ -216,6 +219,8 @@ class DesiredCluster:
     is_resizing: bool = False
     gains_room: bool = False
     succeeds_with_majority: bool = False
+    sleeps_when_unused: bool = False
+    sleeps_with_webhooks: bool = False
     is_revoking: bool = False
     expanded_disk_mib: int = 0
 
@@ -413,6 +418,9 @@ class ObservedCluster:
         failed_starts: how often the engine has exited, in regions that restart it automatically; 0 while it runs.
         last_exit: a message about the last unexpected exit, or "".
         exits: the exits that the region still shows, at most one for each node.
+        sleep: a sleeping node counts as running, responding and healthy. Only this tells it from one that is awake.
+        can_sleep: the region can wake the cluster without Flowplane.
+        wakes_slowly: that may take longer than the sender of a webhook waits.
     """
 
     exists: bool = False
@@ -452,6 +460,9 @@ class ObservedCluster:
     failed_starts: int = 0
     last_exit: str = ""
     exits: tuple[NodeExit, ...] = ()
+    sleep: ObservedSleep = field(default_factory=ObservedSleep)
+    can_sleep: bool = False
+    wakes_slowly: bool = False
 
     @property
     def running(self) -> bool:
@@ -526,3 +537,5 @@ class ClusterRequest:
     disk_gib: int | None = None
     max_disk_gib: int = 0
     max_size: str = ""
+    sleeps_when_unused: bool = False
+    sleeps_with_webhooks: bool = False

@@ -21,7 +21,7 @@ from provisioning.models.notices import Announcement
 from provisioning.models.operations import Operation, OperationStep
 from provisioning.models.sanctions import CaseStage, ClusterUse, SanctionCase
 from provisioning.models.self_tests import SelfTest
-from provisioning.models.sleep import SleepCalendar, SleepState
+from provisioning.models.sleep import SleepCalendar, SleepState, SleptTime
 from provisioning.models.stores import StoredFolder
 from provisioning.models.waves import FleetUpgrade, WaveMember
 
@@ -60,6 +60,7 @@ __all__ = [
     "Size",
     "SleepCalendar",
     "SleepState",
+    "SleptTime",
     "StoredFolder",
     "TaskSubscription",
     "WaveMember",

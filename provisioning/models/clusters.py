@@ -31,9 +31,11 @@ from provisioning.domain.layouts import DataLayout, growth_of
 from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
 from provisioning.domain.situation import is_observe_only
 from provisioning.domain.sizing import MIB_PER_GIB, explain_obstacle
+from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import Lifecycle
 from provisioning.models.catalogue import Channel, Region, Release, Size
 from provisioning.models.choices import choices_of
+from provisioning.policy.sleep import needs_confirmation
 from tenants.models import Audience, OwnedByOrganization
 from tenants.naming import MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.scoping import OrganizationQuerySet
@@ -56,6 +58,12 @@ DISK_MIB = Greatest("size__disk_mib", "expanded_disk_mib")
 
 # Clusters that may still read their `data_source` from the store.
 IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False) | Q(is_recovering=True)
+
+
+def has_backup_of_sleep() -> models.Exists:
+    """Match the clusters that have not been used since a sleep, and were backed up after it began."""
+    completed = Backup.objects.taken().undamaged().filter(cluster=OuterRef("pk"), state=BackupState.COMPLETED)
+    return models.Exists(completed.filter(created_at__gte=OuterRef("asleep_since")))
 
 
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
@@ -92,6 +100,7 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
             F("backup_every_hours") * timedelta(hours=MAX_BACKUP_PERIODS), output_field=models.DurationField()
         )
         scheduled = self.managed().filter(lifecycle=Lifecycle.RUNNING, backup_every_hours__gt=0)
+        scheduled = scheduled.exclude(has_backup_of_sleep())
         return scheduled.annotate(newest_at=newest_at).filter(newest_at__lt=Now() - allowed)
 
     def due(self) -> ClusterQuerySet:
@@ -292,6 +301,10 @@ class Cluster(OwnedByOrganization):
     # See `DesiredCluster`. It counts only while the operation that set it is open.
     loss_accepted_at = models.DateTimeField(null=True, editable=False)
     loss_accepted_cell = models.PositiveSmallIntegerField(default=1, db_default=1, editable=False)
+    # See `DesiredCluster`. A cluster that is protected or not for development also needs a person's confirmation.
+    sleeps_when_unused = models.BooleanField(default=False, db_default=False, editable=False)
+    sleeps_with_webhooks = models.BooleanField(default=False, db_default=False, editable=False)
+    is_sleep_confirmed = models.BooleanField(default=False, db_default=False, editable=False)
     is_protected = models.BooleanField(default=False)
     delete_after = models.DateTimeField(null=True, blank=True, verbose_name="undo possible until")
     spec_generation = models.PositiveIntegerField(default=1)
@@ -299,6 +312,10 @@ class Cluster(OwnedByOrganization):
     observed_generation = models.PositiveIntegerField(default=0)
     conditions = models.JSONField(default=list)
     stored_health = models.JSONField(null=True, editable=False, db_column="health")
+    # A connection would wake it. Triggers reset this and the next column when it stops running.
+    is_asleep = models.BooleanField(default=False, db_default=False, editable=False)
+    # Its first sleep since its last use. No running time is billed meanwhile, even while it is awake.
+    asleep_since = models.DateTimeField(null=True, editable=False)
     # What webhooks were told last.
     is_announced_unhealthy = models.BooleanField(default=False, db_default=False, editable=False)
     was_healthy = models.BooleanField(default=False)
@@ -403,6 +420,15 @@ class Cluster(OwnedByOrganization):
         """Whether its engine must find data at startup. Only a new cluster or a restore may start on an empty disk."""
         is_restoring = self.is_rolling_out and self.previous_release_id is None
         return self.was_healthy and not is_restoring and not self.is_recovering
+
+    @property
+    def sleep_obstacle(self) -> str:
+        """Why `sleeps_when_unused` has no effect although it is on, or ""."""
+        if not self.sleeps_when_unused:
+            return ""
+        if needs_confirmation(self.stage, is_protected=self.is_protected) and not self.is_sleep_confirmed:
+            return "This cluster is now protected or not for development. A person must confirm that it may sleep."
+        return explain_inability(self.release_id, self.size.nodes)
 
     @property
     def client_port(self) -> int:

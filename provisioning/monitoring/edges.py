@@ -53,6 +53,7 @@ def probe_edges() -> dict[str, list[bool]]:
     rows = (
         expected_to_serve(Cluster.objects.named()).exclude(conditions__contains=_UNAVAILABLE).exclude(endpoint_grpc="")
     )
+    rows = rows.filter(is_asleep=False)
     if not settings.EDGE_CHECK:
         rows = rows.filter(region__in=list(settings.INTERNAL_EDGES))
     numbered = rows.annotate(place=Window(RowNumber(), partition_by="region", order_by=Random()))

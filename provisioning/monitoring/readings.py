@@ -72,11 +72,11 @@ def read_requested() -> None:
 def read_due() -> None:
     """Read each region's running clusters whose figures are oldest, and discard what is out of date."""
     ClusterReading.objects.filter(logs_read_at__lt=Now() - LOGS_KEPT).update(logs=[], logs_read_at=None)
-    stopped = ClusterReading.objects.exclude(cluster__lifecycle=Lifecycle.RUNNING)
+    stopped = ClusterReading.objects.exclude(cluster__lifecycle=Lifecycle.RUNNING, cluster__is_asleep=False)
     stopped.filter(logs_read_at=None, requested_at=None).delete()
     is_due = Q(reading__read_at=None) | Q(reading__read_at__lt=Now() - INTERVAL) | Q(reading__read_at__gt=Now())
     running = Cluster.objects.managed().filter(
-        lifecycle=Lifecycle.RUNNING, was_healthy=True, region__unreachable_since=None
+        lifecycle=Lifecycle.RUNNING, was_healthy=True, region__unreachable_since=None, is_asleep=False
     )
     due = running.filter(is_due).select_related("region", "size").order_by(F("reading__read_at").asc(nulls_first=True))
     # The smallest region comes first, and leaves the rest of its share of the time to the larger ones.
@@ -136,9 +136,15 @@ def _read_log(row: Cluster, node_id: int) -> list[str]:
 
 
 def _read_figures(row: Cluster) -> None:
+    if row.is_asleep:
+        return
     found = [
         _backend_of(row).read_figures(row.pk, node_id, cell_of(row.size, node_id)) for node_id in range(row.size.nodes)
     ]
+    # Only the first such reading counts, because a cluster stays ready in a region that cannot let it sleep.
+    was_ready = ClusterReading.objects.filter(cluster=row, nodes__contains=[{"is_ready_to_sleep": True}])
+    if found[0].is_ready_to_sleep and not was_ready.exists():
+        workqueue.enqueue(row.pk)
     _record(row, found)
     # A reconciliation collects the changes and corrects the conditions, and the next one may be hours away.
     has_changes = any(node.unaudited_changes for node in found)

@@ -22,7 +22,7 @@ from provisioning.errors import BackupFailed, Fenced
 from provisioning.planner import TakeBackup, Wait
 from provisioning.policy.actions import maintenance_or_pause, rollback_discards_work
 from provisioning.policy.kinds import declaration_of
-from provisioning.reconciler import deadlines, delays, expanding, results
+from provisioning.reconciler import deadlines, delays, expanding, results, sleeping
 from provisioning.services import ReconcileResult
 from provisioning.sql import is_unavailable
 from tenants.services.revocations import revoke_all_tokens
@@ -61,6 +61,9 @@ def _advance_guarded(
             is_permanent=change.is_lasting and declaration_of(kind).fails_when_late,
             due_in_seconds=change.due_in_seconds,
         )
+    if change.observed.sleep.is_away and inputs.desired.lifecycle is Lifecycle.RUNNING:
+        waits_for = policy.waiting_reason(inputs.situation) or sleeping.WAKING
+        return ReconcileResult(change.observed, waiting, waits_for=waits_for)
     try:
         return _ADVANCE[kind](inputs, change.observed, change)
     except Temporary as error:

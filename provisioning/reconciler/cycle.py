@@ -47,6 +47,7 @@ from provisioning.reconciler import (
     moving,
     observing,
     results,
+    sleeping,
 )
 from provisioning.services import ReconcileResult, retained_volumes
 from provisioning.services.cluster.repeated_upgrades import repeat_upgrade
@@ -152,10 +153,10 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
         expanding.sync_nodes(inputs.desired, backend, observed)
         metering.read_if_due(inputs, backend, observed)
         action = observing.next_action(inputs, observed)
+        if result := sleeping.advance(inputs, backend, observed, action):
+            return result
         if action is None:
-            if observed.has_reservation and not policy.waiting_reason(inputs.situation):
-                backend.end_reservation(inputs.desired, fencing_token=inputs.row.fencing_token)
-            return results.converged(inputs, observed)
+            return _finish(inputs, backend, observed)
         known = inputs.with_observed(observed)
         if known.has_outgrown_release and not policy.waiting_reason(inputs.situation) and repeat_upgrade(inputs.row):
             # The new operation has superseded this reconciliation.
@@ -181,6 +182,12 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
             raise
         logger.exception("reconciliation failed", extra={"cluster_id": inputs.row.pk, "reconcile_id": reconcile_id})
         return results.unexpected_failure(observed, action, reconcile_id)
+
+
+def _finish(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> ReconcileResult:
+    if observed.has_reservation and not policy.waiting_reason(inputs.situation):
+        backend.end_reservation(inputs.desired, fencing_token=inputs.row.fencing_token)
+    return results.converged(inputs, observed)
 
 
 def _try_repair(

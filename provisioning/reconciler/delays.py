@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from flowplane_shared.sleep import SleepPhase
 from provisioning import selectors as read
 from provisioning import workqueue
 from provisioning.conditions import from_json
@@ -57,6 +58,10 @@ _STEPS_THAT_AWAIT_NODES = (
     StepKind.CONTINUE,
     StepKind.RETIRE_NODES,
 )
+
+# No watch of pods reports that a woken cluster has got a client, from when it is billed, or could sleep again.
+UNUSED_AWAKE_SECONDS = 60.0
+WAKING_SECONDS = 5.0
 
 MAX_BACKOFF_SECONDS = 300.0
 # No watch reports that a disk has space again, and a stopped engine waits for that.
@@ -158,6 +163,16 @@ def idle_seconds(region: Region, observed: ObservedCluster) -> float:
             return UNWATCHED_SECONDS
         return RESYNC_SECONDS
     return resync_seconds(region.cluster_count, observed, is_watched=workqueue.is_watched(region.slug))
+
+
+def adjust_to_sleep(seconds: float, observed: ObservedCluster) -> float:
+    """Return a converged cluster's delay, which is shorter from its wake until it is used or sleeps again."""
+    sleep = observed.sleep
+    if sleep.phase in (SleepPhase.WAKING, SleepPhase.CLOSED):
+        return min(seconds, WAKING_SECONDS)
+    if sleep.phase in (SleepPhase.AWAKE, SleepPhase.DOZING) and not sleep.is_used:
+        return min(seconds, UNUSED_AWAKE_SECONDS)
+    return seconds
 
 
 def resync_seconds(clusters: int, observed: ObservedCluster, *, is_watched: bool) -> float:

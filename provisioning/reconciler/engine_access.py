@@ -81,7 +81,8 @@ def deliver_due() -> None:
             told = [node_id for node_id, outcome in outcomes.items() if not outcome.exception()]
             is_delivered = len(told) == len(outcomes) or _will_others_learn(row, told)
             _record_delivery(row, now, has_failed=not is_delivered)
-            if _is_revoking_access(row):
+            # A reconciliation wakes a sleeper, and then sends it what it lacks.
+            if (row.sleeps_when_unused and not is_delivered) or _is_revoking_access(row):
                 workqueue.enqueue(row.pk)
 
 

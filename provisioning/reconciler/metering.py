@@ -36,7 +36,7 @@ def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: 
     """Read an available engine if its interval has passed, or if it has just become available."""
     row = inputs.row
     now = inputs.now
-    if row.drill_of_id is not None or not observed.available:
+    if row.drill_of_id is not None or not observed.available or observed.sleep.is_away:
         return
     # An engine that has just become available may run on restored data, which is a new timeline. Several nodes are
     # then asked, because not every node knows which counts that timeline has inherited from the backup.
@@ -63,7 +63,7 @@ def read_before(
     """Read an engine that this action stops or removes, because its counts may never be served again."""
     running = {node.node_id for node in observed.nodes if node.running}
     is_last = isinstance(action, RemoveCluster) or (isinstance(action, StopEngine) and running <= set(action.node_ids))
-    if is_last and inputs.row.drill_of_id is None:
+    if is_last and inputs.row.drill_of_id is None and not observed.sleep.is_away:
         # Several nodes are asked, because a follower's counts may lag behind the leader's.
         _record(inputs, _read(inputs, backend, observed, MAX_NODES), is_before_stop=True)
 

@@ -39,7 +39,7 @@ def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> Reconci
     """Return the result for a cluster that matches its desired state."""
     if inputs.awaits_upgrade_backup:
         return ReconcileResult(observed, None, executed=True, due_in_seconds=0.0)
-    seconds = delays.idle_seconds(inputs.row.region, observed)
+    seconds = delays.adjust_to_sleep(delays.idle_seconds(inputs.row.region, observed), observed)
     seconds *= random.uniform(0.8, 1.2)  # noqa: S311 - jitter, not security
     if not inputs.is_in_undo_window:
         return ReconcileResult(observed, None, due_in_seconds=seconds)

@@ -117,7 +117,7 @@ def restorable_range(actor: Actor, cluster_id: UUID) -> RestorableRange:
         found = archive.range(not_before=source.offered_from)
     # A damaged last point must not hide the whole range.
     with suppress(BackupNotUsable):
-        now = source.now.replace(microsecond=0)
+        now = _find_known_until(source).replace(microsecond=0)
         if found and (point := _find_unchanged(actor, source, max(now, found.latest + MILLISECOND))):
             # The engine counts in each minute with a change, but writes points without one too.
             since = point.counts.at if point.counts else found.latest
@@ -149,6 +149,13 @@ def point_in_time(actor: Actor, cluster_id: UUID, as_of: datetime) -> PointInTim
     return PointInTime(source, found.at, found.release, found.partitions, found.counts, found)
 
 
+def _find_known_until(source: ArchiveSource) -> datetime:
+    """A sleeper is not asked, and a client may have woken it since it was last observed."""
+    if source.row.is_asleep and source.row.observed_at:
+        return min(source.row.observed_at, source.now)
+    return source.now
+
+
 def _find_unchanged(actor: Actor, source: ArchiveSource, at: datetime) -> RestorePoint | None:
     """Return a time after the last restore point, if the engine confirms that this has everything.
 
@@ -157,7 +164,12 @@ def _find_unchanged(actor: Actor, source: ArchiveSource, at: datetime) -> Restor
     situation = source.situation
     if not supports(situation.release, Feature.ARCHIVE_STATUS) or not situation.health.serves or situation.rollout:
         return None
-    if not (ends := (query_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
+    if source.row.is_asleep:
+        # It has archived everything before it agreed to sleep.
+        ends = None
+        if at > _find_known_until(source):
+            return None
+    elif not (ends := (query_any_node(actor, source.row, "archive") or {}).get("archived_ends")):
         return None
     with open_archive(source) as archive:
         return archive.extend_last(at, ends=ends)

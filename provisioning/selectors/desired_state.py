@@ -84,6 +84,8 @@ def desired_of(
         message_partitions=row.message_partitions if _has_grown(row) else 0,
         placement=_placement_of(row),
         keeps_connector_jobs=row.keeps_connector_jobs and supports(release.version, Feature.CONNECTORS),
+        sleeps_when_unused=row.sleeps_when_unused and not row.sleep_obstacle,
+        sleeps_with_webhooks=row.sleeps_with_webhooks,
         token_url=settings.TOKEN_URL,
         console_url=f"{settings.PUBLIC_URL}/clusters/{row.pk}",
     )

@@ -62,6 +62,11 @@ def preview_calendar(cluster: Cluster, hours: WeeklyHours, now: datetime) -> Cal
     return CalendarPreview(round(share * 7 * 24, 1), saving, currency, since, until, is_asleep_now=since <= now)
 
 
+def wakes_slowly(cluster: Cluster) -> bool:
+    """Return whether an unused cluster's wake has to start a pod."""
+    return cluster.region.backend == "kubernetes"
+
+
 def find_calendar(cluster: Cluster) -> SleepCalendar | None:
     """Return a cluster's calendar, if it has one."""
     return SleepCalendar.objects.for_organization(cluster.organization_id).filter(cluster=cluster).first()

@@ -184,6 +184,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     is_start = isinstance(result.action, planner.StartEngine) and result.executed
     fields |= start_attempts.fields_after(inputs, observed, result.action if result.executed else None)
     fields |= _loss_fields(result)
+    fields |= _sleep_fields(inputs, observed)
     fields |= _deadline_fields(inputs, result, is_start=is_start)
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
@@ -220,6 +221,18 @@ def _loss_fields(result: ReconcileResult) -> dict[str, Any]:
     if is_carried_out or observed.available:
         fields["loss_accepted_at"] = None
     return fields
+
+
+def _sleep_fields(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> dict[str, Any]:
+    """Stop billing the running time at a sleep. A wake alone does not start it again, because anybody can cause one."""
+    if observed is None:
+        return {}
+    since = inputs.row.asleep_since
+    if observed.sleep.is_away:
+        since = since or inputs.now
+    elif observed.sleep.is_used or not inputs.desired.sleeps_when_unused:
+        since = None
+    return {"is_asleep": observed.sleep.is_away, "asleep_since": since}
 
 
 def _count_failures(row: Cluster, result: ReconcileResult) -> int:

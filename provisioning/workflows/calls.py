@@ -17,9 +17,10 @@ from uuid import UUID
 from django.conf import settings
 
 from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound, StaleGeneration
+from flowplane_shared.sleep import PASSIVE_SCOPE
 from provisioning import policy, trust
-from provisioning.backends.engine.client import NodeResponse
-from provisioning.backends.engine.view import NoResponse, ViewClient
+from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
+from provisioning.backends.engine.view import TIMEOUTS, NoResponse, ViewClient
 from provisioning.domain.releases import is_at_least
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.policy.kinds import declaration_of
@@ -35,6 +36,7 @@ from tenants.roles import Permission
 # A new token's statement also keeps the transaction from being idle for too long.
 _REUSE_SECONDS = 10
 _MOVING_SECONDS = 5
+_WAKING_TIMEOUTS = RequestTimeouts(connect=10.0, read=TIMEOUTS.read)
 _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.BAD_REQUEST: InvalidRequest,
     HTTPStatus.NOT_FOUND: NotFound,
@@ -63,13 +65,21 @@ _UNCONFIRMED = (
 
 
 class Restarting(ViewUnreachable):
-    """The view does not answer, and an open operation starts or restarts its engine."""
+    """The view does not answer, and its engine wakes, or an open operation starts or restarts it."""
+
+
+class Asleep(ViewUnreachable):
+    """The cluster sleeps, and this request is not worth waking it."""
 
 
 class ViewTokens:
-    """Lets one page's questions share a token, which costs a statement and a signature."""
+    """Lets one page's questions share a token, which costs a statement and a signature.
 
-    def __init__(self) -> None:
+    With `is_passive`, the questions neither wake a cluster nor keep it awake.
+    """
+
+    def __init__(self, *, is_passive: bool = False) -> None:
+        self.is_passive = is_passive
         self._issued: dict[tuple[Actor, UUID, bool], tuple[float, str]] = {}
 
     def provide(self, actor: Actor, cluster: ClusterDetail, *, with_identity: bool) -> str:
@@ -77,6 +87,8 @@ class ViewTokens:
         key, now = (actor, cluster.row.audience_id, with_identity), time.monotonic()
         if key not in self._issued or now - self._issued[key][0] > _REUSE_SECONDS:
             identity = identify(actor, make_task_mover(actor, cluster).clear) if with_identity else ()
+            if self.is_passive and cluster.row.sleeps_when_unused:
+                identity = [*identity, PASSIVE_SCOPE]
             self._issued[key] = now, tokens.issue_view_token(actor, cluster.row.audience_id, identity)
         return self._issued[key][1]
 
@@ -124,12 +136,16 @@ def send(
         cluster.situation, has_endpoint=bool(row.endpoint_grpc), since=route.since, lack=route.lack
     )
     policy.enforce(refusal)
+    if row.is_asleep and view_tokens and view_tokens.is_passive:
+        raise Asleep("This cluster is asleep. Open one of its workflow pages to wake it.")
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
     token = token or (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
     edge = settings.INTERNAL_EDGES.get(row.region_id)
+    timeouts = _WAKING_TIMEOUTS if row.is_asleep else TIMEOUTS
+    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=timeouts, region=row.region_id, edge=edge)
     try:
-        response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id, edge=edge).request(
+        response = client.request(
             route.method, target, token=token, body=body, idempotency_key=idempotency_key, traceparent=traceparent
         )
     except NoResponse as error:
@@ -163,7 +179,8 @@ def _require_permissions(actor: Actor, route: ViewRoute, response: NodeResponse)
 
 
 def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:
-    if cause := declaration_of(cluster.situation.operation).pause_notice:
+    waking = "This cluster is waking up." if cluster.row.is_asleep else ""
+    if cause := declaration_of(cluster.situation.operation).pause_notice or waking:
         return Restarting(f"{cause} Its workflows show again when its engine is ready.", internal=internal)
     return None
 

@@ -20,12 +20,12 @@ from flowplane_shared.load import Bottleneck
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 from provisioning.selectors import ClusterDetail
-from provisioning.workflows.calls import Restarting, ViewTokens
+from provisioning.workflows.calls import Asleep, Restarting, ViewTokens
 from provisioning.workflows.contract import Json
 from provisioning.workflows.reads import query
 from tenants.actor import Actor
 
-STATES = ("running", "starting", "suspended", "deleting", "no_history", "unreachable")
+STATES = ("running", "asleep", "starting", "suspended", "deleting", "no_history", "unreachable")
 _JOB_STATES = ("ready", "activated", "retrying", "blocked")
 _LOAD = {
     "command_ms": ("command_seconds", "Mean duration of a command on the slowest node", 1000),
@@ -52,7 +52,7 @@ class _Scrape(Collector):
 
 def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
     """Return the text format. A cluster that does not answer has its state, and no figure that could pass for zero."""
-    read = partial(query, actor, cluster, view_tokens=ViewTokens())
+    read = partial(query, actor, cluster, view_tokens=ViewTokens(is_passive=True))
     state = "running"
     figures: list[Metric] = []
     try:
@@ -75,6 +75,8 @@ def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
 def _state_after(error: ViewUnavailable | NoSlot, cluster: ClusterDetail) -> str:
     if (lifecycle := cluster.situation.lifecycle) is not Lifecycle.RUNNING:
         return "deleting" if lifecycle is Lifecycle.DELETED else "suspended"
+    if isinstance(error, Asleep):
+        return "asleep"
     if isinstance(error, NoView):
         return "no_history"
     return "starting" if isinstance(error, Restarting | EngineNotRunning) else "unreachable"

@@ -21,6 +21,7 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.errors import ViewUnreachable
 from provisioning.models import TaskSubscription
 from provisioning.selectors.alerts import query_task_subscriptions
+from provisioning.workflows.calls import ViewTokens
 from provisioning.workflows.reads import query
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
@@ -77,5 +78,8 @@ def _read_counter(row: TaskSubscription) -> int:
         cluster = selectors.cluster(actor, row.cluster_id, for_tasks=True)
     except NotFound:
         return 0
+    if cluster.row.is_asleep:
+        # It wakes for a new task, and for one that becomes overdue.
+        return row.counter
     wanted = {"postponed": "no"} if supports(cluster.situation.release, Feature.TASK_QUEUES) else {}
-    return int(query(actor, cluster, "task-counter", wanted)["counter"])
+    return int(query(actor, cluster, "task-counter", wanted, view_tokens=ViewTokens(is_passive=True))["counter"])

@@ -75,6 +75,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
     "/budget/question": {"dismiss": ""},
     "/clusters/<uuid:cluster_id>/maintenance": OFFICE_HOURS,
+    "/clusters/<uuid:cluster_id>/sleep": {"sleeps_when_unused": "on", "is_sleep_confirmed": "on"},
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/billing/prices": {"code": "WELCOME20"},
     "/clusters/<uuid:cluster_id>/view/task-mails": {"is_subscribed": "true"},

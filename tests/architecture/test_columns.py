@@ -147,6 +147,7 @@ REASONS = {
     "provisioning.SleepCalendar.weekdays": "numbers of weekdays",
     "provisioning.SleepCalendar.time_zone": "an IANA name",
     "provisioning.SleepCalendar.confirmed_by": "label of the member who confirmed it",
+    "provisioning.SleptTime.size": "the slug of a size",
     "provisioning.SleepState.reason": "one of the reasons for which a cluster sleeps",
     "billing.Budget.currency": "an ISO 4217 code",
     "billing.Budget.time_zone": "an IANA name",

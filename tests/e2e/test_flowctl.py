@@ -107,7 +107,8 @@ def create_cluster(flowctl, folder):
     assert "small" in flowctl("clusters create orders --size huge", 2)
     operation = flowctl("clusters create orders --tag team=shop --tag old=1 --no-wait --json")
     assert "succeeded" in flowctl(f"wait {operation['id']}")
-    flowctl("clusters change orders --tag cost=7 --remove-tag old")
+    flowctl("clusters change orders --tag cost=7 --remove-tag old --sleep")
+    assert flowctl("clusters get orders --json")["sleeps_when_unused"]
     assert flowctl("clusters get orders --json")["tags"] == {"team": "shop", "cost": "7"}
     assert operation["cluster_id"] in flowctl("clusters list --tag team=shop")
     assert "ZEEBE_ADDRESS" in flowctl("env orders --format docker")

@@ -102,8 +102,10 @@ def project(stack, owner, colleague, tmp_path_factory):
 
 
 def test_apply_creates_everything_and_the_second_plan_is_empty(project, owner):
+    project.change("cluster", sleeps_when_unused=True)
     assert "6 added" in project.apply()
     (cluster,) = owner.api("GET", "/clusters")["items"]
+    assert cluster["sleeps_when_unused"]
     assert (cluster["phase"], cluster["backups_kept"], cluster["tags"]) == ("healthy", 10, {"team": "payments"})
     assert project.state("cluster")["grpc_address"] == cluster["endpoint"]["grpc"]
     worker = project.state("cluster_credential")

@@ -5,7 +5,7 @@
 chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
 	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases \
-		chaos-operations chaos-cells chaos-models chaos-nodes chaos-releases chaos-waves
+		chaos-operations chaos-cells chaos-models chaos-nodes chaos-releases chaos-waves chaos-sleep
 else
 	$(call run_chosen,chaos)
 endif
@@ -27,7 +27,7 @@ chaos-k8s-histories: setup-kubernetes setup-faults #: Run the third part of NAME
 	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/kubernetes/test_kubernetes_histories.py $(ARGS)
 
 chaos-engine: setup-faults setup-servers #: Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
-	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP --ignore tests/core/combined $(ARGS)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP --ignore tests/core/combined --ignore tests/node/sleep $(ARGS)
 
 chaos-models: setup-development #: Compare 10,000 generated models with the reference interpreter (MODEL_SEED=7: one model)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -n 2 --dist worksteal tests/core/combined $(ARGS)
@@ -37,6 +37,9 @@ chaos-fuzz: setup-development setup-fuzzing #: Fuzz the readers of BPMN, DMN, cr
 
 chaos-cells: setup-faults #: Compare 5,000 simulated outages of cells with one partition (ARGS='--seed 7': one seed)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m tests.simulation.sweep $(or $(ARGS),--real-kills 20)
+
+chaos-sleep: setup-development #: Race 200 sleeps with calls, timers, kills and revocations, beside twins that never sleep (SEED=1)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos tests/node/sleep $(ARGS)
 
 chaos-kills: setup-development #: Kill a worker at every point of every reconciliation
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)

@@ -17,6 +17,13 @@ _protected = click.option("--protected/--unprotected", "is_protected", default=N
 _archive_days = click.option("--archive-days", type=int, help="Days of point-in-time recovery; 0 for off.")
 _max_disk = click.option("--max-disk-gib", type=int, help="Let each node's disk grow up to this; 0 for never.")
 _max_size = click.option("--max-size", help="Let the memory grow up to this size's; '' for never.")
+_sleep = click.option("--sleep/--no-sleep", "sleeps_when_unused", default=None, help="Sleep when it is unused.")
+_sleep_with_webhooks = click.option(
+    "--sleep-with-webhooks/--no-sleep-with-webhooks",
+    "sleeps_with_webhooks",
+    default=None,
+    help="On Kubernetes, sleep although a webhook's sender may give up during a wake.",
+)
 _tag = click.option("--tag", multiple=True, metavar="KEY=VALUE", help="Set a tag.")
 
 
@@ -42,6 +49,7 @@ def get(cluster: str) -> None:
     found = common.read_cluster(cluster)
     fields = (
         "name id status=phase stage region size=plan_type release upgrades tags endpoint protected=is_protected "
+        "sleeps_when_unused asleep=is_asleep "
         "max_disk_gib max_size growth_warnings last_backup_at delete_after current_operation"
     )
     conditions = output.format_table(found["conditions"], "condition=type status message")
@@ -60,6 +68,8 @@ def get(cluster: str) -> None:
 @_archive_days
 @_max_disk
 @_max_size
+@_sleep
+@_sleep_with_webhooks
 @_protected
 @_tag
 @change_options
@@ -78,6 +88,8 @@ def create(tag: tuple[str, ...], from_backup: object, **fields: Any) -> None:
 @_archive_days
 @_max_disk
 @_max_size
+@_sleep
+@_sleep_with_webhooks
 @_protected
 @_tag
 @click.option("--remove-tag", multiple=True, metavar="KEY", help="Remove a tag.")

@@ -1,4 +1,4 @@
-"""The page of a cluster's sleep calendar."""
+"""The pages of a cluster's sleep: when it is unused, and by a calendar."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 from billing.pricing.hours import WEEKDAYS, WeeklyHours, format_hours, parse_hours
 from console.context import reader_zone
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
-from provisioning import selectors
+from provisioning import selectors, services
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors import sleep as read
 from provisioning.services.cluster import sleep_requests
@@ -46,6 +46,52 @@ class SleepCalendarForm(forms.Form):
         """Return what a valid form says. Raises `InvalidRequest`."""
         data = self.cleaned_data
         return parse_hours(data["weekdays"], data["starts"], data["ends"], data["time_zone"])
+
+
+class UnusedSleepForm(forms.Form):
+    """Whether a cluster sleeps when it is unused."""
+
+    generation = forms.IntegerField(widget=forms.HiddenInput)
+    sleeps_when_unused = forms.BooleanField(
+        label="Sleep when unused",
+        required=False,
+        help_text="The first call after a sleep waits for some seconds. Alerts about unusual waits come later: the "
+        "cluster looks for them after 1, 2, 4, 8 and 16 quiet hours, and then daily.",
+    )
+    sleeps_with_webhooks = forms.BooleanField(
+        label="Also sleep with webhooks or sender keys",
+        required=False,
+        help_text="A sender that gives up during a wake and does not try again loses its call.",
+    )
+    is_sleep_confirmed = forms.BooleanField(
+        label="I confirm that this cluster may sleep",
+        required=False,
+        help_text="This cluster is protected or not for development.",
+    )
+
+
+@require_http_methods(["GET", "POST"])
+@organization_page
+def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Choose whether a cluster sleeps when it is unused."""
+    actor.require(Permission.CLUSTERS_WRITE)
+    detail = selectors.cluster(actor, cluster_id)
+    row = detail.row
+    initial = {name: getattr(row, name) for name in ("sleeps_when_unused", "sleeps_with_webhooks")}
+    form = UnusedSleepForm(request.POST or None, initial=initial | {"generation": row.spec_generation})
+    if row.is_sleep_confirmed or not needs_confirmation(row.stage, is_protected=row.is_protected):
+        del form.fields["is_sleep_confirmed"]
+    if not read.wakes_slowly(row):
+        del form.fields["sleeps_with_webhooks"]
+    if form.is_valid():
+        fields = dict(form.cleaned_data)
+        fields["expected_generation"] = fields.pop("generation")
+        change = partial(services.update_cluster, actor=actor, cluster_id=cluster_id, **fields)
+        if call_service(form, change):
+            messages.success(request, "The sleep setting was saved.")
+            return redirect("console:cluster_settings", cluster_id)
+    context = {"cluster": detail, "form": form, "obstacle": row.sleep_obstacle}
+    return render(request, "console/sleep/unused.html", context, status=status_of(form))
 
 
 @require_http_methods(["GET", "POST"])

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.languages.bpmn.assignments import write_time
 from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.protocol.duties import Duty, Obstacle
-from flowplane_engine.support.times import SECOND
+from flowplane_engine.support.times import SECOND, to_ms
 from flowplane_engine.view.exports.progress import ExportState
 from flowplane_engine.view.history.follower import ViewState
 from flowplane_engine.view.history.tables.task_inboxes import Inbox
@@ -18,7 +20,10 @@ if TYPE_CHECKING:
 
 _NEXT_TASK: Final = f"""
 SELECT i.due FROM task_inboxes i CROSS JOIN user_tasks t ON t.key = task
-WHERE inbox = '{Inbox.ALL}' AND i.due > ? AND t.ended IS NULL ORDER BY i.due LIMIT 1"""
+WHERE inbox = '{Inbox.ALL}' AND i.due > ? AND t.due IS NOT NULL AND t.ended IS NULL ORDER BY i.due LIMIT 1"""
+_NEXT_FOLLOW_UP: Final = f"""
+SELECT min(follow_up) FROM task_inboxes CROSS JOIN user_tasks ON key = task
+WHERE inbox = '{Inbox.ALL}' AND follow_up > ? AND ended IS NULL"""
 _NEXT_START: Final = (
     "SELECT min(started_at) FROM instances WHERE process_id = ? AND state = 'active' AND started_at > ?"
 )
@@ -81,6 +86,12 @@ def _ask_alerts(view: View) -> Duty:
     return Duty(due_at=task[0] if task else None)
 
 
+def _ask_task_counters(view: View) -> Duty:
+    """A postponed task is new work on its follow-up date, and its mail needs a current counter."""
+    (date,) = view.database.execute(_NEXT_FOLLOW_UP, (write_time(_find_last_look(view)),)).fetchone()
+    return Duty(due_at=to_ms(datetime.fromisoformat(date)) if date else None)
+
+
 def _ask_performance(view: View) -> Duty:
     times = []
     for settings in view.performance.entries.values():
@@ -127,6 +138,7 @@ PARTS: Final[Mapping[str, Callable[[View], Duty]]] = {
     "sources": _ask_sources,
     "monitors": _ask_monitors,
     "alerts": _ask_alerts,
+    "task_counters": _ask_task_counters,
     "performance": _ask_performance,
     "repairs": _ask_repairs,
     "erasures": _ask_erasures,

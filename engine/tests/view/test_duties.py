@@ -100,8 +100,9 @@ def test_a_sender_key_is_a_sender(shop):
     assert duty_of(shop) == Duty(has_senders=True)
 
 
-def test_a_tasks_due_date_is_a_duty_until_it_has_passed():
-    task = user_task("approve", native=True, schedule={"dueDate": '=now() + duration("PT1H")'})
+@pytest.mark.parametrize("date", ["dueDate", "followUpDate"])
+def test_a_tasks_date_is_a_duty_until_it_has_passed(date):
+    task = user_task("approve", native=True, schedule={date: '=now() + duration("PT1H")'})
     office = ViewScenario(process(start(), task, end()))
     office.start()
     assert duty_of(office).due_at == office.now + HOUR_MS

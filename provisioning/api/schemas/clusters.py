@@ -143,6 +143,11 @@ class ClusterSchema(ResponseSchema):
     )
     recovers_automatically = serializers.BooleanField(source="row.recovers_automatically")
     is_protected = serializers.BooleanField(source="row.is_protected")
+    sleeps_when_unused = serializers.BooleanField(source="row.sleeps_when_unused")
+    sleeps_with_webhooks = serializers.BooleanField(source="row.sleeps_with_webhooks")
+    is_asleep = serializers.BooleanField(
+        source="row.is_asleep", help_text="Whether it sleeps because it is unused. It is healthy, and a call wakes it."
+    )
     delete_after = serializers.DateTimeField(allow_null=True)
     spec_generation = serializers.IntegerField(source="row.spec_generation")
     observed_generation = serializers.IntegerField(source="row.observed_generation")

@@ -25,6 +25,11 @@ from tenants.tags import (
 )
 
 # Longer than any valid value. The services validate and word the errors; this only rejects oversized input.
+_SLEEPS = (
+    "Let it sleep after 15 minutes without a client, and pay only for its storage meanwhile. That needs one node. For "
+    "a cluster that is protected or not for development, a person must turn it on in the console."
+)
+_WITH_WEBHOOKS = "On Kubernetes, let it sleep although a webhook's sender may give up while it wakes."
 _MAX_TEXT = 1000
 
 _Stage = one_of(Stage)
@@ -121,6 +126,8 @@ class ClusterCreation(StrictSerializer):
         "release and the installation support it, otherwise 0.",
     )
     is_protected = serializers.BooleanField(required=False, help_text="Protect it against deletion. Default: false.")
+    sleeps_when_unused = serializers.BooleanField(required=False, help_text=f"{_SLEEPS} Default: false.")
+    sleeps_with_webhooks = serializers.BooleanField(required=False, help_text=f"{_WITH_WEBHOOKS} Default: false.")
     alerts_creator = serializers.BooleanField(
         required=False, help_text="Mail its alerts to you. That needs a member's session. Default: false."
     )
@@ -147,6 +154,8 @@ class ClusterChange(StrictSerializer):
         required=False, help_text="Whether it is recovered unasked if its region is lost. That needs `archive_days`."
     )
     is_protected = serializers.BooleanField(required=False, help_text="Turning it off needs `clusters:delete`.")
+    sleeps_when_unused = serializers.BooleanField(required=False, help_text=_SLEEPS)
+    sleeps_with_webhooks = serializers.BooleanField(required=False, help_text=_WITH_WEBHOOKS)
     backup_every_hours = _schedule_field(
         "backup_every_hours",
         "Hours between backups; 0 for manual only. A new schedule starts with an immediate backup.",

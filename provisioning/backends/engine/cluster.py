@@ -75,6 +75,11 @@ def with_health(
     """
     size = desired.size
     cell_partitions = size.partitions // size.cells
+    # A sleeper cannot say how many partitions it has, and all of them were healthy.
+    reports = {
+        node_id: replace(report, healthy_partitions=cell_partitions) if report.sleep.is_away else report
+        for node_id, report in reports.items()
+    }
     open_partitions = max((report.open_partitions for report in reports.values()), default=0)
     needed = set(list_cells(size)[: max(len(desired.cells_with_data), count_cells(size, open_partitions))])
     serving = {node_id for node_id, report in reports.items() if report.has_all_leaders(cell_partitions)}
@@ -125,6 +130,7 @@ def with_reports(
         history=_find_worst_history(desired, reports),
         attention=max((it.attention for it in first if it.attention is not None), default=None),
         has_monitors=has_monitors,
+        sleep=reports[0].sleep if 0 in reports else observed.sleep,
         waits_for=observed.waits_for or (HELD_BY_MONITORS if has_monitors and desired.size.cells > 1 else ""),
     )
 

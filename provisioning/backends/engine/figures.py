@@ -8,6 +8,7 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from flowplane_shared.load import PERIOD_COUNT, LoadPeriod, read_period
+from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.losses import read_last_fault
 from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
@@ -67,6 +68,7 @@ class NodeFigures:
     data_bytes: int | None = None
     history_bytes: int | None = None
     memory_percent: int | None = None
+    is_ready_to_sleep: bool = False
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -87,6 +89,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             is_log_server_outdated=body.get("is_log_server_outdated") is not False,
             sealing_key_ids=_key_ids(body.get("sealing_key_ids")),
             view=_read_view(body),
+            is_ready_to_sleep=body.get("sleep") == SleepPhase.READY,
             history_lost_at_ms=read_last_fault(body),
             load=_load(body.get("load")),
             led_partitions=_count_led(body),
@@ -103,6 +106,9 @@ def _read_view(body: dict[str, Any]) -> ViewStatus:
     state = body.get("view", "off")
     if state in ("off", "idle"):
         return ViewStatus.UNUSED
+    # A view is stopped only once it has read everything.
+    if state == "dozing":
+        return ViewStatus.CURRENT
     # Release 1.7.0 counts no losses.
     is_active = body.get("view_node") == body.get("node_id") and body.get("history_losses", []) is not None
     if is_active and state in (ViewStatus.CURRENT, ViewStatus.NO_SPACE):

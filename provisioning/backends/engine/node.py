@@ -5,15 +5,19 @@ Only the codes listed here are passed on. Text from the node never is, because i
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from http import HTTPStatus
+from typing import Any
 
 from common.errors import Permanent, Temporary
+from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
 from provisioning.backends.engine.losses import read_damaged_backups, read_history
 from provisioning.domain.data_loss import DataLoss
+from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.operator_notes import with_note
+from provisioning.domain.sleep import ObservedSleep
 from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
@@ -241,6 +245,7 @@ class NodeReport:
     has_monitors: bool | None = None
     data_format: int = 0
     history_limit_mib: int | None = None
+    sleep: ObservedSleep = field(default_factory=ObservedSleep)
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
@@ -310,6 +315,7 @@ class Node:
                 data_format=int(body.get("format") or 0),
                 history=read_history(body),
                 history_limit_mib=int(body["history_limit_bytes"]) // 2**20 if "history_limit_bytes" in body else None,
+                sleep=read_sleep(body),
                 damaged_backups=read_damaged_backups(body),
                 data_loss=DataLoss.from_json(body["data_loss"]) if body.get("data_loss") else None,
                 has_monitors=None if body.get("has_monitors") is None else body["has_monitors"] is True,
@@ -360,6 +366,21 @@ class Node:
         """Give the history its share of a disk that has grown."""
         self._command(f"history-limit?megabytes={mib}")
 
+    def allow_dozing(self, after_seconds: int) -> None:
+        """Let a single node doze after this long without work, or never with 0. It remembers that."""
+        self._command(f"doze?after={after_seconds}")
+
+    def sleep(self) -> int | None:
+        """Ask the node to sleep. Return when it must wake, in seconds since 1970, or None unless it has agreed.
+
+        That time derives from workflow state, so only the region may keep it.
+        """
+        response = self.client.request("POST", "sleep", timeouts=TIMEOUTS)
+        if response is None or not isinstance(body := response.content, dict):
+            return None
+        wake_at = body.get("wake_at")
+        return wake_at if type(wake_at) is int else None
+
     def delete_previous(self) -> None:
         """Delete the node's rollback data."""
         self._command("previous/delete")
@@ -391,6 +412,23 @@ class Node:
         if state is TaskState.RUNNING:
             return Transfer(state, running_message)
         return Transfer(state)
+
+
+def report_of_sleeper(phase: SleepPhase) -> NodeReport:
+    """Return what stands for the report of a node that sleeps or wakes. Only a healthy one falls asleep."""
+    return NodeReport(
+        NodeStatus.SERVING,
+        has_caught_up=True,
+        history=(HistoryState.UNKNOWN, ""),
+        sleep=ObservedSleep(phase),
+    )
+
+
+def read_sleep(status: dict[str, Any]) -> ObservedSleep:
+    """Return what a node's status says about its rest."""
+    if status.get("sleep") not in list(SleepPhase):
+        return ObservedSleep()
+    return ObservedSleep(SleepPhase(status["sleep"]), status.get("is_used") is True, status.get("has_senders") is True)
 
 
 def restore_from(data: DesiredData) -> str:

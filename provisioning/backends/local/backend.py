@@ -37,6 +37,7 @@ from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.sealing_keys import SEALING_KEYS_DRIFT, ensure_sealing_keys, has_outdated_keys
 from provisioning.backends.local.settings import LocalSettings
+from provisioning.backends.local.sleep import wake_node
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.status import find_report, forget_reports
 from provisioning.backends.local.store_access import LocalStoreAccess
@@ -81,6 +82,7 @@ class LocalBackend:
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
             has_reservation=cluster.reservation.exists(),
+            can_sleep=True,
         )
 
     @translate_os_errors()
@@ -184,6 +186,21 @@ class LocalBackend:
                 write_manifest(desired, cluster)
             for node_id in nodes:
                 stopping.request_stop(cluster.node(node_id))
+
+    @translate_os_errors()
+    def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:
+        """See `CanSleep`. The node's process stays, as a small program that waits on its port."""
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            return node_of(cluster.node(0)).sleep() is not None
+
+    @translate_os_errors()
+    def wake(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """See `CanSleep`."""
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            if (record := find_running(cluster.node(0))) is not None:
+                wake_node(cluster.node(0).data, record.ports.grpc)
 
     @translate_os_errors()
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -373,7 +390,7 @@ class LocalBackend:
             observed = replace(observed, drift=SEALING_KEYS_DRIFT)
         if is_up and needs_renewal(KeyPairFiles(cluster.tls), desired, self._settings):
             observed = replace(observed, drift=CERTIFICATE_DRIFT)
-        if not observed.available or observed.endpoint is None or observed.frozen_for:
+        if not observed.available or observed.endpoint is None or observed.frozen_for or observed.sleep.is_away:
             return observed
         failure = find_client_failure(observed.endpoint.grpc, self._settings.ca_cert)
         return replace(observed, client_failure=failure)

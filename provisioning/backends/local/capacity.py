@@ -10,6 +10,7 @@ from itertools import islice
 from pathlib import Path
 from uuid import UUID
 
+from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.local.files import read_json, write_json
 from provisioning.backends.local.layout import NODE_PREFIX, RESERVATION, ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.memory import read_available_mib
@@ -17,6 +18,7 @@ from provisioning.backends.local.ports import ClusterPorts, complete_ports, read
 from provisioning.backends.local.process import BYTES_PER_MIB, ProcessId
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.settings import LocalSettings
+from provisioning.backends.local.sleep import find_phase
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, RegionUnreachable
@@ -26,6 +28,8 @@ DISK_WATERMARK_MIB = 512
 # An engine has a few hundred data files. Files beyond the limit are not counted, which keeps more disk free.
 MAX_COUNTED_FILES = 5000
 BLOCK_BYTES = 512
+# This share of the sleepers' sizes stays free for those that wake. Only a cluster that has run before may take it.
+SLEEPER_SHARE = 0.05
 
 
 def check_capacity(
@@ -44,7 +48,9 @@ def check_capacity(
     # What is reserved is not checked again: the nodes were stopped on that promise.
     needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
     if needed_mib > held_mib:
-        _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=held_mib)
+        _require_memory(
+            needed_mib, region, settings.memory_budget_mib, freed_mib=held_mib, is_restart=desired.requires_data
+        )
     if desired.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region)
@@ -153,8 +159,10 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
         complete_ports(inherited, desired, settings)
 
 
-def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | None, *, freed_mib: int = 0) -> None:
-    reserved = list(_memory_reservations(region))
+def _require_memory(
+    needed_mib: int, region: RegionFolder, budget_mib: int | None, *, freed_mib: int = 0, is_restart: bool = False
+) -> None:
+    reserved = list(_memory_reservations(region, sleeper_share=0 if is_restart else SLEEPER_SHARE))
     if budget_mib is None:
         free_mib = read_available_mib() - sum(max(0, mib - process.resident_mib()) for mib, process in reserved)
     else:
@@ -170,7 +178,9 @@ def _require_memory(needed_mib: int, region: RegionFolder, budget_mib: int | Non
         )
 
 
-def _memory_reservations(region: RegionFolder, *, within: Path | None = None) -> Iterator[tuple[int, ProcessId]]:
+def _memory_reservations(
+    region: RegionFolder, *, within: Path | None = None, sleeper_share: float = 1
+) -> Iterator[tuple[int, ProcessId]]:
     """Yield the reserved MiB and the id of each running process, in the whole region or `within` one folder."""
     for path in region.state_files("engine.json"):
         # One damaged record must not block the other clusters.
@@ -178,7 +188,8 @@ def _memory_reservations(region: RegionFolder, *, within: Path | None = None) ->
             record = read_json(path)
             process = ProcessId.from_record(record)
             if process is not None and process.is_alive() and path.is_relative_to(within or region.path):
-                yield int(record["memory_mib"]), process
+                is_asleep = find_phase(path.parent / "data", process) is SleepPhase.ASLEEP
+                yield round(int(record["memory_mib"]) * (sleeper_share if is_asleep else 1)), process
 
 
 def _require_disk(desired: DesiredCluster, nodes: Iterable[NodeFolder], region: RegionFolder) -> None:

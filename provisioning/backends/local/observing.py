@@ -30,7 +30,7 @@ from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.lost_folders import find_lost_folders, list_used_cells
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.backends.local.status import find_report
+from provisioning.backends.local.status import ask_for_report, find_report
 from provisioning.domain.cells import cell_of, log_nodes_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
@@ -192,7 +192,7 @@ def _observe_running(
 ) -> _NodeState:
     if record.cells < desired.size.cells:
         # The growth depends on whether there are monitors, and a saved status may be from before their last change.
-        report, age_seconds = node_of(folder).report(), 0.0
+        report, age_seconds = ask_for_report(folder, record.process), 0.0
     else:
         report, age_seconds = find_report(folder, record.process)
     is_healthy = report.status is NodeStatus.SERVING

@@ -7,12 +7,15 @@ from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import asdict, fields, replace
 
-from provisioning.backends.engine.node import NodeReport, NodeStatus
+from flowplane_shared.sleep import SleepPhase
+from provisioning.backends.engine.node import NodeReport, NodeStatus, report_of_sleeper
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, write_json
 from provisioning.backends.local.layout import NodeFolder
 from provisioning.backends.local.process import ProcessId
+from provisioning.backends.local.sleep import find_phase
 from provisioning.domain.data_loss import DataLoss
+from provisioning.domain.sleep import ObservedSleep
 from provisioning.errors import RegionUnreachable
 
 # How long a saved status is used instead of a request.
@@ -37,6 +40,16 @@ def forget_reports(nodes: Iterable[NodeFolder]) -> None:
         node.status.unlink(missing_ok=True)
 
 
+def ask_for_report(node: NodeFolder, process: ProcessId) -> NodeReport:
+    """Return a running node's status without waking it."""
+    if (phase := find_phase(node.data, process)) is None:
+        report = node_of(node).report()
+        # It may have fallen asleep during the request.
+        if report.status is NodeStatus.SERVING or (phase := find_phase(node.data, process)) is None:
+            return report
+    return report_of_sleeper(phase)
+
+
 def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float]:
     """Return a running node's status with its age in seconds: the saved one if it is fresh, or else a new one."""
     with suppress(RegionUnreachable, LookupError, ValueError, TypeError):
@@ -44,6 +57,10 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
         age_seconds = time.monotonic() - saved["at"]
         if ProcessId.from_record(saved) == process and age_seconds < FRESH_SECONDS:
             report = NodeReport(**{field.name: saved[field.name] for field in fields(NodeReport)})
+            if (phase := saved["sleep"]["phase"]) not in (None, SleepPhase.OFF):
+                # The watch asks such a node rarely. The age still tells the caller that a watch runs.
+                return ask_for_report(node, process), age_seconds
+            report = replace(report, sleep=ObservedSleep(phase and SleepPhase(phase), saved["sleep"]["is_used"]))
             # JSON has no tuples.
             state, message = report.history
             damaged = tuple((number, found_at) for number, found_at in report.damaged_backups)
@@ -51,4 +68,4 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
             report = replace(report, unreachable_cells=tuple(report.unreachable_cells))
             loss = DataLoss.from_json(saved["data_loss"]) if saved["data_loss"] else None
             return replace(report, status=NodeStatus(report.status), data_loss=loss), age_seconds
-    return node_of(node).report(), 0.0
+    return ask_for_report(node, process), 0.0

@@ -11,11 +11,11 @@ from select import POLLIN, poll
 from uuid import UUID
 
 from provisioning.backends.engine.node import NodeReport, NodeStatus
-from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.record import EngineRecord, is_unmanaged
-from provisioning.backends.local.status import save_report
+from provisioning.backends.local.sleep import find_phase
+from provisioning.backends.local.status import ask_for_report, save_report
 from provisioning.errors import RegionUnreachable
 
 SCAN_SECONDS = 1.0
@@ -24,6 +24,8 @@ POLL_SECONDS = 2.0
 # Newly launched nodes are polled faster, because a customer is waiting.
 POLL_NEW_SECONDS = 0.1
 NEW_FOR_SECONDS = 10.0
+# At the usual rate, the requests would be most of what a dozing node does.
+POLL_DOZING_SECONDS = 20.0
 
 
 @dataclass(slots=True)
@@ -37,16 +39,24 @@ class _WatchedNode:
     found_at: float = field(default_factory=time.monotonic)
     report: NodeReport | None = None
     poll_at: float = 0.0
+    asked_at: float = 0.0
 
     def refresh_status(self) -> bool:
         """Poll the node and return whether its status has changed."""
-        previous, self.report = self.report, node_of(self.folder).report()
+        previous = self.report
+        if self.report is None or not self._may_leave_dozing(self.report):
+            self.report = ask_for_report(self.folder, self.process)
+            self.asked_at = time.monotonic()
         save_report(self.folder, self.process, self.report)
         now = time.monotonic()
         is_starting = self.report.status is not NodeStatus.SERVING and now - self.found_at < NEW_FOR_SECONDS
         # All nodes are due together, because waking up for each costs more than its request.
         self.poll_at = now + POLL_NEW_SECONDS if is_starting else (now // POLL_SECONDS + 1) * POLL_SECONDS
         return self.report != previous
+
+    def _may_leave_dozing(self, report: NodeReport) -> bool:
+        is_recent = time.monotonic() - self.asked_at < POLL_DOZING_SECONDS
+        return report.sleep.is_dozing and is_recent and find_phase(self.folder.data, self.process) is None
 
 
 @dataclass(slots=True)

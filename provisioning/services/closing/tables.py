@@ -78,6 +78,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.Move", ""),
     OwnedTable("provisioning.SleepCalendar", "sleep calendars"),
     OwnedTable("provisioning.SleepState", "sleep states"),
+    OwnedTable("provisioning.SleptTime", "times asleep"),
     OwnedTable("provisioning.OperationStep", "operation steps"),
     OwnedTable("provisioning.Operation", "operations"),
     OwnedTable("provisioning.Backup", "backups"),

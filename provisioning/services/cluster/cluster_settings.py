@@ -19,6 +19,7 @@ from provisioning.errors import SuspendedByOperator
 from provisioning.models import Cluster
 from provisioning.services.cluster.losses import count_lost_backups
 from provisioning.services.validating.ceilings import clean_ceilings
+from provisioning.services.validating.sleep_settings import SleepSettings, sleep_fields
 from provisioning.services.validating.validation import (
     Changes,
     ChangeValidator,
@@ -60,6 +61,7 @@ def validate_update(
     tags: Mapping[str, str] | None = None,
     max_disk_gib: int | None = None,
     max_size: str | None = None,
+    sleep: SleepSettings = SleepSettings(),  # noqa: B008 - immutable
 ) -> ChangeValidator:
     """Return a validator for changing settings. None leaves a setting unchanged."""
 
@@ -79,6 +81,7 @@ def validate_update(
         if archive_days is not None and archive_days != row.archive_days:
             require_bounds("archive_days", archive_days)
             fields |= {"archive_days": archive_days, "cleanup_due_at": now_of(row)}
+        fields |= sleep_fields(actor, row, sleep, describe_changes(row, fields))
         changes = describe_changes(row, fields)
         if tags is not None and (new_tags := clean_tags(tags.items())) != row.tags:
             fields["tags"] = new_tags

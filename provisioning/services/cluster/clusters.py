@@ -30,6 +30,7 @@ from provisioning.services.notifications.alert_mails import set_alert_mails
 from provisioning.services.validating.release_changes import validate_release_change
 from provisioning.services.validating.resizes import validate_resize
 from provisioning.services.validating.revocations import validate_revoke_access
+from provisioning.services.validating.sleep_settings import SleepSettings
 from provisioning.services.validating.validation import (
     describe_time,
     simulate_creation,
@@ -79,8 +80,9 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
     if row.expanded_disk_mib:
         changes["disk_mib"] = [None, row.disk_mib]
     changes |= {name: [None, value] for name in CEILINGS if (value := row.serializable_value(name))}
-    if row.is_protected:
-        changes["is_protected"] = [None, True]
+    for flag in ("is_protected", "sleeps_when_unused", "sleeps_with_webhooks"):
+        if getattr(row, flag):
+            changes[flag] = [None, True]
     if row.data_source is not None:
         changes |= {"data_source": [None, str(row.data_source_id)], **describe_time(row.data_source)}
     operation = record_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
@@ -106,6 +108,9 @@ def update_cluster(
     tags: Mapping[str, str] | None = None,
     max_disk_gib: int | None = None,
     max_size: str | None = None,
+    sleeps_when_unused: bool | None = None,
+    sleeps_with_webhooks: bool | None = None,
+    is_sleep_confirmed: bool = False,
 ) -> Operation:
     """Change a cluster's name, stage, tags, deletion protection, backup schedule or days of point-in-time recovery.
 
@@ -126,6 +131,7 @@ def update_cluster(
         tags=tags,
         max_disk_gib=max_disk_gib,
         max_size=max_size,
+        sleep=SleepSettings(sleeps_when_unused, sleeps_with_webhooks, is_sleep_confirmed),
     )
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     operation = apply_change(actor, cluster_id, expected_generation, change, validator)

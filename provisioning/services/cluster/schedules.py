@@ -18,6 +18,7 @@ from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState, Co
 from provisioning.domain.spec import Lifecycle, RestoreFault
 from provisioning.errors import InMaintenance, NoRegionAvailable, OperationInProgress
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation, OperationStep
+from provisioning.models.clusters import has_backup_of_sleep
 from provisioning.policy.kinds import MOVE_KINDS
 from provisioning.services import drills
 from provisioning.services.cluster.clusters import back_up_cluster
@@ -48,6 +49,8 @@ def start_due_backups() -> int:
     due = _idle_and_due("backup_due_at", is_awaited).values(
         "pk", "organization_id", "backup_every_hours", "backup_due_at"
     )
+    # Nothing has changed, so the backup waits for the next wake.
+    due = due.exclude(has_backup_of_sleep(), is_asleep=True)
     return sum(_try_start(_start_backup, row, "backup_due_at") for row in due[:BATCH])
 
 

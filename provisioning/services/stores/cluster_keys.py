@@ -81,6 +81,12 @@ def check_due() -> None:
             ClusterKeys.objects.filter(pk=row.pk).update(due_at=Now() + 2 * RECHECK_INTERVAL)
 
 
+def check_before_sleep(row: Cluster) -> None:
+    """Record a node's new key, because the clock process may miss the minute for which a rotation has woken it."""
+    if (record := ClusterKeys.objects.filter(cluster=row).first()) and record.list_uses(KeyHolder.NODE):
+        _KeyCheck(row, record).renew_nodes()
+
+
 def _find_authority() -> str:
     return next(iter(list_authorities()), "")
 
@@ -132,6 +138,13 @@ class _KeyCheck:
         self._current = next(iter(self._configured))
         self._is_running = row.lifecycle == Lifecycle.RUNNING
         self._reloads_keys = supports(row.release_id, Feature.SEALING_KEY_FILE)
+
+    def renew_nodes(self) -> None:
+        """Ask only the node, and leave the store to a full check, which is due at once."""
+        if self._has_outdated_node and self._ask_node(0) == [self._current]:
+            node = replace(KeyUse(KeyHolder.NODE, 0, self._current), fingerprint=self._configured[self._current])
+            uses = [node, *(use for use in self._record.list_uses() if use.holder != KeyHolder.NODE)]
+            ClusterKeys.objects.filter(pk=self._record.pk).update(uses=list(map(asdict, uses)), due_at=Now())
 
     def run(self) -> None:
         record = self._record

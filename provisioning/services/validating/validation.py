@@ -37,6 +37,7 @@ from provisioning.policy.needs import health_refusal
 from provisioning.selectors.sleep import runs_for_last_backup
 from provisioning.services import rollouts
 from provisioning.services.validating import ceilings, limits, region_choice, spending
+from provisioning.services.validating.sleep_settings import SleepSettings, sleep_fields
 from tenants import audit
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -123,6 +124,9 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     region_choice.require_release(region, row.release.pk)
     require_runnable_size(row.size, row.release)
     _set_disk_and_ceilings(row, request)
+    sleep = SleepSettings(request.sleeps_when_unused, request.sleeps_with_webhooks)
+    for name, value in sleep_fields(actor, row, sleep, {}).items():
+        setattr(row, name, value)
     row.archive_days = _initial_archive_days(row, archive_days)
     row.cleanup_due_at = database_now() if row.archive_days else None
     _require_quota_and_name(row)

@@ -287,3 +287,12 @@ def test_a_stores_earlier_key_is_needed_until_each_engine_was_given_the_new_one_
     assert run_clock().state is KeyState.NEEDED
     let_time_pass()
     assert run_clock().state is KeyState.UNUSED
+
+
+def test_a_node_that_falls_asleep_before_the_next_check_is_known_to_have_the_new_key(cluster, region):
+    cluster_keys.check_before_sleep(cluster)
+    set_figures(region, cluster, sealing_key_ids=None)
+
+    check()
+
+    assert ClusterKeys.objects.get().fingerprints == [fingerprint_of(NEW)]

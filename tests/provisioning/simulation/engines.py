@@ -6,15 +6,19 @@
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
 
-from provisioning.backends.engine.node import NodeReport, NodeStatus
+from flowplane_shared.sleep import SleepPhase
+from provisioning.backends.engine.node import NodeReport, NodeStatus, report_of_sleeper
 from provisioning.domain.cells import cell_of, list_cells, log_nodes_of
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.releases import Feature, data_format_of, supports
+from provisioning.domain.sleep import ObservedSleep
 from provisioning.domain.spec import STOP_GRACE_SECONDS, DesiredCluster
 
 START_SECONDS = 1.0
 STOP_SECONDS = 0.2
 TRANSFER_SECONDS = 2.0
+UNUSED_SECONDS = 900.0
+MINUTE = 60.0
 
 
 class NodeFault(StrEnum):
@@ -46,6 +50,11 @@ class Node:
     uploads: dict = field(default_factory=dict)
     revoked_through: int = 0
     revoked_below_version: int = 0
+    may_doze: bool = False
+    is_used: bool = True
+    needed_until: float = 0.0
+    is_asleep: bool = False
+    is_waking: bool = False
     stored_history_limit_mib: int = 0
 
     @property
@@ -62,7 +71,8 @@ class Node:
 
     @property
     def responds(self):
-        return self.is_running and self.stopped_at is None and self.fault in (None, NodeFault.CUT_OFF)
+        is_up = self.is_running and not self.is_asleep
+        return is_up and self.stopped_at is None and self.fault in (None, NodeFault.CUT_OFF)
 
     @property
     def exits_at(self):
@@ -75,6 +85,8 @@ class Node:
         self.is_running = False
         self.stopped_at = None
         self.has_crashed = has_crashed
+        self.is_asleep = False
+        self.is_waking = False
         self.uploads.clear()
         if self.fault is NodeFault.HUNG:
             self.fault = None
@@ -106,6 +118,41 @@ class Engine:
     awaits_backup: bool = False
     # By timeline.
     losses: dict[int, DataLoss] = field(default_factory=dict)
+    # Its region has no memory for a wake.
+    lacks_room: bool = False
+    has_work: bool = False
+    wakes: int = 0
+
+    def wake(self):
+        """Do what a connection does."""
+        for node in self.nodes.values():
+            if node.is_asleep and node.stopped_at is None:
+                self.wakes += 1
+                node.is_asleep = False
+                node.is_waking = True
+                node.started_at = self.clock.seconds
+                node.needed_until = self.clock.seconds + MINUTE
+                if self.lacks_room:
+                    node.fault = NodeFault.CANNOT_START
+
+    def note_use(self):
+        for node in self.nodes.values():
+            node.is_used = True
+            node.needed_until = self.clock.seconds + UNUSED_SECONDS
+
+    def sleep_of(self, node_id):
+        node = self.nodes[node_id]
+        if node.settings.size.nodes > 1 or not supports(node.release, Feature.SLEEP) or node.stopped_at is not None:
+            return ObservedSleep()
+        status = self.status_of(node_id)
+        node.is_waking &= status in (NodeStatus.STARTING, NodeStatus.NO_RESPONSE)
+        checks = {
+            SleepPhase.ASLEEP: node.is_asleep,
+            SleepPhase.WAKING: node.is_waking and self.clock.seconds < node.started_at + MINUTE,
+            SleepPhase.OFF: not node.may_doze,
+            SleepPhase.READY: status is NodeStatus.SERVING and self.clock.seconds >= node.needed_until,
+        }
+        return ObservedSleep(next((it for it, applies in checks.items() if applies), SleepPhase.AWAKE), node.is_used)
 
     def advance(self):
         """Let everything happen that is due by now."""
@@ -128,6 +175,7 @@ class Engine:
     def list_event_times(self):
         """Return the times at which a node will change by itself."""
         times = [node.exits_at or node.started_at + START_SECONDS for node in self.nodes.values()]
+        times += [node.needed_until for node in self.nodes.values() if node.may_doze]
         return [time for time in times if time > self.clock.seconds]
 
     @property
@@ -170,6 +218,9 @@ class Engine:
 
     def report_of(self, node_id):
         node, status = self.nodes[node_id], self.status_of(node_id)
+        sleep = self.sleep_of(node_id)
+        if sleep.is_away:
+            return report_of_sleeper(sleep.phase)
         if status is NodeStatus.NO_RESPONSE:
             return NodeReport(status)
         partitions = node.settings.size.partitions // node.settings.size.cells
@@ -189,6 +240,7 @@ class Engine:
             data_loss=self._loss_of(node_id),
             has_monitors=False,
             history_limit_mib=node.history_limit_mib if supports(node.release, Feature.DISK_EXPANSION) else None,
+            sleep=sleep,
             data_format=self.formats.get(node.timeline, 0),
         )
 

@@ -2,6 +2,7 @@
 
 import random
 
+from provisioning import services
 from provisioning.domain.former import FormerEngine
 from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
 from tests.provisioning.rows import put_on_former_engine
@@ -66,6 +67,47 @@ def run_history(world, seed):
     # The nodes of a cell share the delay between starts, so the second one may need two of the longest.
     world.run(300)
     judge.come_to_rest()
+
+
+def start_sleeper(world):
+    """Like `start_cluster`, for a single node that may sleep."""
+    judge = start_cluster(world, "one")
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, sleeps_when_unused=True)
+    world.run(1)
+    return judge
+
+
+def let_sleep(world):
+    """Send the clients away, and wait until the cluster sleeps, if it can."""
+    world.note("the clients leave")
+    world.has_clients = False
+    world.run(HOUR / 3, until=lambda: world.row.is_asleep)
+
+
+def run_history_of_sleeper(world, seed):
+    """Like `run_history`, but each request finds the cluster asleep or waking. Its region may be too full for that."""
+    dice = random.Random(seed)
+    judge = start_sleeper(world)
+    for _ in range(3):
+        let_sleep(world)
+        world.engine.lacks_room = dice.random() < 0.2
+        if dice.random() < 0.3:
+            world.engine.wake()
+        if world.engine.lacks_room or dice.random() < 0.5:
+            _disturb_request(judge, dice)
+        else:
+            judge.send_at_rest(_choose_request(world, dice))
+        world.run(dice.choice(_PAUSES))
+        world.note("the clients return")
+        world.has_clients = True
+        judge.come_to_rest()
+        if world.row.deleted_at:
+            return
+        world.engine.lacks_room = False
+        faults.mend_nodes(world)
+        faults.mend_regions(world)
+        world.run(300)
+        judge.come_to_rest()
 
 
 def _disturb_request(judge, dice):

@@ -253,6 +253,8 @@ class Judge:
 
     def _check_bill(self):
         world = self.world
+        if world.engine.serves and not world.region.is_unreachable:
+            assert world.row.asleep_since is None, "A cluster with clients is not billed."
         for span in UsageSpan.objects.filter(resource=world.cluster_id, meter="running_time", until=None):
             billed_mib = max(Size.objects.get(pk=span.size).disk_mib, world.row.expanded_disk_mib)
             disks_mib = [node.disk_mib for node in world.engine.serving_nodes.values()]

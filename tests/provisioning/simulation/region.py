@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from urllib.parse import parse_qs, urlsplit
 
+from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine import cluster as summary
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.figures import NodeFigures
@@ -14,6 +15,7 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import (
     Endpoint,
     NodeExit,
+    ObservedActivity,
     ObservedCluster,
     ObservedNode,
     ObservedUsage,
@@ -23,7 +25,7 @@ from provisioning.domain.spec import (
 from provisioning.errors import PortTaken, RegionUnreachable
 from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key
 from tests.provisioning.fake_region import FakeRegion
-from tests.provisioning.simulation.engines import TRANSFER_SECONDS, Engine, Node, NodeFault
+from tests.provisioning.simulation.engines import TRANSFER_SECONDS, UNUSED_SECONDS, Engine, Node, NodeFault
 
 _STORE_FAILURE = "The engine cannot reach the backup store. Try again when an operator has checked it."
 _EXIT = "The engine exited with status 1."
@@ -92,6 +94,7 @@ class SimulatedRegion(FakeRegion):
             restarts=max((node.starts for node in engine.nodes.values()), default=0),
             last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
             exits=exits,
+            can_sleep=True,
         )
         is_replicated = desired.size.replication_factor > 1
         for_clients = {
@@ -121,7 +124,7 @@ class SimulatedRegion(FakeRegion):
             run="" if node.fault is NodeFault.CANNOT_START else f"{node_id}/{node.starts}",
             stopping=node.stopped_at is not None,
             stopping_seconds=0.0 if node.stopped_at is None else self.clock.seconds - node.stopped_at,
-            responds=node.responds,
+            responds=node.responds or report.sleep.is_away,
             healthy=report.status is NodeStatus.SERVING,
             lacks_memory=report.status.lacks_memory,
             has_caught_up=report.has_caught_up,
@@ -175,6 +178,7 @@ class SimulatedRegion(FakeRegion):
             node.disk_mib = max(node.disk_mib, desired.disk_mib)
         node.settings = desired
         node.starts += 1
+        node.needed_until = self.clock.seconds + UNUSED_SECONDS
         node.started_at = self.clock.seconds
         has_left_replicas = is_single and any(replicas > 1 for _, _, replicas in engine.logs)
         is_unreadable = has_left_replicas or engine.has_newer_data(node)
@@ -207,6 +211,17 @@ class SimulatedRegion(FakeRegion):
         for node in (engine.nodes[node_id] for node_id in nodes):
             if node.is_running and node.stopped_at is None:
                 node.stopped_at = self.clock.seconds
+
+    def sleep(self, desired, *, fencing_token):
+        engine = self._engine_of(desired, fencing_token)
+        if engine.sleep_of(0).phase is not SleepPhase.READY:
+            return False
+        engine.nodes[0].is_asleep = True
+        engine.nodes[0].is_used = False
+        return True
+
+    def wake(self, desired, *, fencing_token):
+        self._engine_of(desired, fencing_token).wake()
 
     def retire(self, desired, nodes, *, fencing_token):
         self.stop(desired, nodes, fencing_token=fencing_token)
@@ -253,7 +268,8 @@ class SimulatedRegion(FakeRegion):
 
     def read_usage(self, cluster_id, node_id, cell=1):
         node = self.engines[cluster_id].serving_nodes.get(node_id)
-        return ObservedUsage(node.timeline, {}, {}) if node else None
+        activity = ObservedActivity(self.engines[cluster_id].has_work, issued_keys=1)
+        return ObservedUsage(node.timeline, {}, {}, activity) if node else None
 
     def reach_node(self, cluster_id, node_id, cell=1):
         engine = self.engines.get(cluster_id)
@@ -272,6 +288,8 @@ class _ManagementPort:
             return None
         is_live = supports(node.release, Feature.LIVE_REVOCATION)
         query = parse_qs(urlsplit(path).query)
+        if path.startswith("doze"):
+            node.may_doze = query["after"] != ["0"]
         if path.startswith("revocations"):
             node.revoked_through = int(query["through"][0])
             if is_live and (version := re.search(r"version-(\d+)", query["items"][0])):

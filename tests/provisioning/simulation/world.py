@@ -36,6 +36,7 @@ class World:
     # What the cluster has acknowledged, and how often it has stopped serving.
     acknowledged: set = field(default_factory=set)
     outages: int = 0
+    has_clients: bool = True
     # Called with the id of each operation, at the moment at which a worker ends it.
     on_end: Callable = lambda _operation_id: None
     _was_serving: bool = False
@@ -133,17 +134,22 @@ class World:
             if region.is_unreachable:
                 continue
             for cluster_id, engine in region.engines.items():
+                if cluster_id == self.cluster_id and self.has_clients:
+                    engine.wake()
+                    if engine.serves:
+                        engine.note_use()
                 state = [(node.is_running, engine.status_of(node_id)) for node_id, node in engine.nodes.items()]
+                state += [engine.sleep_of(node_id) for node_id, node in engine.nodes.items() if node.may_doze]
                 if self._watched.get((slug, cluster_id)) != state:
                     self._watched[slug, cluster_id] = state
                     workqueue.enqueue(cluster_id)
                 if cluster_id == self.cluster_id and engine.serves:
                     serving.append(engine)
         assert len(serving) <= 1, "Two regions serve the same cluster."
-        if serving:
+        if serving and self.has_clients:
             command = self.next_number()
             serving[0].current_work.add(command)
             self.acknowledged.add(command)
-        elif self._was_serving:
+        elif self._was_serving and not serving:
             self.outages += 1
         self._was_serving = bool(serving)

@@ -289,7 +289,7 @@ class Dozer:
     async def _ask_view(self) -> Duty:
         if self.parts.keeper.state in ("off", "idle"):
             return Duty()
-        if self._child.is_running and self._child.is_at_rest:
+        if self.parts.keeper.state == "current" and self._child.is_at_rest:
             with suppress(Unavailable, ChannelClosed, TimeoutError):
                 async with asyncio.timeout(_ASKING_SECONDS):
                     duty = msgspec.msgpack.decode(await self._child.call(ReadDuty(), 0), type=Duty)

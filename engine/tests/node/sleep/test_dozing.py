@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
-from tests.languages.bpmn.build import catch, end, process, service_task, start, timer
+from tests.languages.bpmn.build import catch, end, process, service_task, start, timer, user_task
 from tests.node.backup.conftest import prefix, store  # noqa: F401
 from tests.node.process import ONE_TASK
 from tests.node.sleep.sleepers import SleepyNode
@@ -83,6 +83,21 @@ def test_a_timer_fires_during_a_doze(tmp_path):
             key = client.start()
 
         assert [job["processInstanceKey"] for job in wait_for_job(node)] == [key]
+
+
+def test_a_task_that_becomes_overdue_during_a_doze_opens_its_alert(tmp_path):
+    task = user_task("approve", native=True, schedule={"dueDate": '=now() + duration("PT25S")'})
+    with SleepyNode(tmp_path, "--view", "yes", "--alert-delay", "1") as node:
+        with node.client() as client:
+            client.deploy(process(start(), task, end()))
+            client.start()
+        node.allow_dozing(10)
+        node.wait_for_doze()
+
+        node.wait_until(lambda: node.status()["attention"])
+
+        # An open alert is no reason to stay awake.
+        node.wait_for_doze()
 
 
 def test_a_node_dozes_only_while_it_is_allowed_to(node):

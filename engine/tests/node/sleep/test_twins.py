@@ -19,7 +19,7 @@ PAIRS = 4
 
 
 def finish_jobs(client, job_type):
-    poll = {"type": job_type, "timeout": 600_000, "maxJobsToActivate": 100, "requestTimeout": -1}
+    poll = {"type": job_type, "timeout": 600_000, "maxJobsToActivate": 100, "requestTimeout": 60_000}
     jobs = client.post("jobs/activation", **poll)["jobs"]
     for job in jobs:
         client.post(f"jobs/{job['jobKey']}/completion")
@@ -30,7 +30,10 @@ def call(node, number):
     """Start an order, and finish the one before it."""
     with node.client() as client:
         client.start("order", number=number)
-        client.post("messages/publication", name="paid", correlationKey=str(number - 1))
+        earlier, node.open_order = node.open_order, number
+        if earlier is None:
+            return []
+        client.post("messages/publication", name="paid", correlationKey=str(earlier))
         return finish_jobs(client, "ship")
 
 
@@ -89,20 +92,21 @@ def race(node, event, number, delay):
 def read_outcome(node):
     with node.client() as client:
         instances = client.post("process-instances/search", page={"limit": 1000})["items"]
-    return node.instances_started(), [(it["processDefinitionId"], it["state"]) for it in instances]
+    return node.instances_started(), Counter((it["processDefinitionId"], it["state"]) for it in instances)
 
 
 def compare_with_twin(folder, seed, sleeps, events):
     """Return how many sleeps each kind of event has raced with."""
     dice = random.Random(seed)
     slept = Counter()
-    view = "--view", "yes"
+    options = "--view", "yes", "--partitions", str(1 + seed % 2)
     with (
-        SleepyNode(folder / f"sleeper-{seed}", *view) as sleeper,
-        SleepyNode(folder / f"twin-{seed}", *view) as twin,
+        SleepyNode(folder / f"sleeper-{seed}", *options) as sleeper,
+        SleepyNode(folder / f"twin-{seed}", *options) as twin,
     ):
         for node in (sleeper, twin):
             node.is_twin = node is twin
+            node.open_order = None
             with node.client() as client:
                 client.deploy(("order.bpmn", ORDER), ("reminder.bpmn", REMINDER))
         sleeper.allow_dozing()

@@ -99,11 +99,14 @@ class LogArchive:
         return NearestTimes(previous.taken_at if previous and previous.taken_at >= not_before else None, after)
 
     def extend_last(self, at: datetime, *, ends: object) -> RestorePoint | None:
-        """Return the last restore point for a later time, if it has the logs up to `ends`, where they still end."""
+        """Return the last restore point for a later time, if it has the logs up to `ends`, where they still end.
+
+        With None, the caller knows in another way that it has everything.
+        """
         if (point := _Points(self._bucket, self._cluster_id).last_before(at)) is None:
             return None
         manifest = self._read(point)[1]
-        if list(manifest.ends) != ends:
+        if ends is not None and list(manifest.ends) != ends:
             return None
         counts = manifest.counts[-1] if manifest.counts else None
         return _describe_time(at, manifest, counts, point)

@@ -42,9 +42,22 @@ def query_unchecked() -> QuerySet[Cluster]:
 
 def observe(row: Cluster, now: datetime) -> bool:
     """Record any use since the last look. Return False if there may have been more."""
-    use, _ = ClusterUse.objects.get_or_create(cluster=row)
     should_answer = row.lifecycle == Lifecycle.RUNNING and row.was_healthy
     activity = _read_activity(row) if should_answer else None
+    _record(row, activity, now)
+    ClusterUse.objects.filter(cluster=row).update(checked_at=now)
+    # A cluster that sleeps because it is unused was read just before, and any use would have woken it.
+    is_unchanged = row.is_asleep and row.health.serves and not row.region.unreachable_since
+    return activity is not None or is_unchanged or not (should_answer or is_asleep(row))
+
+
+def observe_before_sleep(row: Cluster, now: datetime) -> None:
+    """Record what a cluster cannot say while it sleeps. Without an answer, it counts as having work."""
+    _record(row, _read_activity(row) or ObservedActivity(has_work=True, issued_keys=0), now)
+
+
+def _record(row: Cluster, activity: ObservedActivity | None, now: datetime) -> None:
+    use, _ = ClusterUse.objects.get_or_create(cluster=row)
     if use.has_work:
         use.used_at = now
     if activity:
@@ -55,11 +68,9 @@ def observe(row: Cluster, now: datetime) -> bool:
         use.has_work, use.issued_keys = activity.has_work, activity.issued_keys
     ClusterUse.objects.filter(pk=use.pk).update(
         used_at=Greatest("used_at", Value(use.used_at)),
-        checked_at=now,
         has_work=use.has_work,
         issued_keys=use.issued_keys,
     )
-    return activity is not None or not (should_answer or is_asleep(row))
 
 
 def is_asleep(row: Cluster) -> bool:

@@ -1,0 +1,40 @@
+"""Tell from a node's folder whether it sleeps, and wake it. A sleeping node answers no management request."""
+
+from __future__ import annotations
+
+import socket
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from flowplane_shared.sleep import ASLEEP_FILE, WAKING_FILE, SleepPhase
+from provisioning.backends.local.files import read_json
+from provisioning.backends.local.ports import LOOPBACK
+from provisioning.backends.local.process import ProcessId
+from provisioning.domain.sleep import MAX_WAKE_SECONDS
+from provisioning.errors import RegionUnreachable
+
+_CONNECT_SECONDS = 1.0
+
+
+def find_phase(data: Path, process: ProcessId) -> SleepPhase | None:
+    """Return ASLEEP or WAKING, or None if the node must answer for itself. That includes a wake that is overdue."""
+    # In this order, so that a rename between the two reads hides neither.
+    for name in (ASLEEP_FILE, WAKING_FILE):
+        with suppress(RegionUnreachable, OSError, LookupError, TypeError):
+            mark = read_json(data / name)
+            if (mark["pid"], mark["start_time"]) != (process.pid, process.start_time):
+                continue
+            if name == ASLEEP_FILE and time.time() < mark["wake_at"] + MAX_WAKE_SECONDS:
+                return SleepPhase.ASLEEP
+            if name == WAKING_FILE and abs(time.time() - (data / name).stat().st_ctime) < MAX_WAKE_SECONDS:
+                return SleepPhase.WAKING
+    return None
+
+
+def wake_node(data: Path, port: int) -> None:
+    """Connect as any client would. The rename starts the wake's time limit, even if the process hangs."""
+    with suppress(FileNotFoundError):
+        (data / ASLEEP_FILE).rename(data / WAKING_FILE)
+    with suppress(OSError):
+        socket.create_connection((LOOPBACK, port), _CONNECT_SECONDS).close()

@@ -1,0 +1,47 @@
+"""The sleep of an unused cluster (docs/adr/0061). Unlike a calendar's sleep, it is no suspension. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from flowplane_shared.sleep import SleepPhase
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
+
+# A node dozes after this long without work. It derives its other times from this one.
+DOZE_SECONDS = 300
+# A wake that takes longer, or has not begun this long after its time, is an outage.
+MAX_WAKE_SECONDS = 60.0
+
+
+@dataclass(frozen=True, slots=True)
+class ObservedSleep:
+    """What is known of a single node's rest.
+
+    Attributes:
+        phase: None if the node does not respond, or cannot doze.
+        is_used: it has had an authenticated call or a timer since its last sleep.
+        has_senders: it has inbound webhooks or sender keys.
+    """
+
+    phase: SleepPhase | None = None
+    is_used: bool = False
+    has_senders: bool = False
+
+    @property
+    def is_away(self) -> bool:
+        """Whether it counts as healthy, but must be woken before anything is asked of it."""
+        return self.phase is not None and self.phase.is_away
+
+    @property
+    def is_dozing(self) -> bool:
+        """Whether it serves without its view and its log server."""
+        return self.phase in (SleepPhase.DOZING, SleepPhase.READY)
+
+
+def explain_inability(release: str, nodes: int) -> str:
+    """Return why such a cluster can neither doze nor sleep, or ""."""
+    if nodes > 1:
+        return "Only a cluster with one node can sleep when it is unused."
+    if not supports(release, Feature.SLEEP):
+        return f"Sleeping when unused needs release {FIRST_RELEASE_WITH[Feature.SLEEP]} or later, not {release}."
+    return ""

@@ -1,0 +1,81 @@
+"""Put an unused cluster to sleep, and wake it for anything that Flowplane has to do with it (docs/adr/0061).
+
+Neither is a step of an operation: the cluster stays healthy and up to date meanwhile.
+"""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import replace
+
+from common.errors import Permanent, Temporary
+from flowplane_shared.sleep import SleepPhase
+from provisioning import planner, policy, services
+from provisioning import selectors as read
+from provisioning.backends.base import CanSleep, ClusterBackend
+from provisioning.backends.engine.node import Node
+from provisioning.domain import sleep
+from provisioning.domain.enums import StepKind
+from provisioning.domain.spec import ObservedCluster
+from provisioning.planner import Action, SleepAction, StopEngine, Wait
+from provisioning.reconciler import delays, engine_access, metering, results
+from provisioning.services import ReconcileResult
+from provisioning.services.operator.sanctions import use
+from provisioning.services.stores import cluster_keys
+
+logger = logging.getLogger(__package__)
+
+WAKING = "The cluster is waking up."
+
+
+def advance(
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, action: Action | None
+) -> ReconcileResult | None:
+    """Return the result if this reconciliation ends here, or None if it goes on with `action`."""
+    row = inputs.row
+    # A sleeper would accept the revoked token of the client that wakes it, so not even maintenance delays this.
+    lacks_revocation = row.audience.delivery_due_at is not None
+    if policy.waiting_reason(inputs.situation) and not lacks_revocation:
+        return None
+    is_needed = bool(action or inputs.open_operation_id or inputs.side_operations or lacks_revocation)
+    match planner.plan_sleep(inputs.desired, observed, is_needed=is_needed):
+        case SleepAction.SEND_SETTING:
+            _send_setting(inputs, backend)
+        case SleepAction.WAKE if isinstance(backend, CanSleep):
+            backend.wake(inputs.desired, fencing_token=row.fencing_token)
+            return _wait_for_wake(inputs, observed, action)
+        case SleepAction.SLEEP if isinstance(backend, CanSleep):
+            _collect(inputs, backend, observed)
+            if backend.sleep(inputs.desired, fencing_token=row.fencing_token):
+                return results.converged(inputs, replace(observed, sleep=sleep.ObservedSleep(SleepPhase.ASLEEP)))
+            return ReconcileResult(observed, None, due_in_seconds=delays.UNWATCHED_SECONDS)
+    return None
+
+
+def _send_setting(inputs: read.ReconcileInput, backend: ClusterBackend) -> None:
+    seconds = sleep.DOZE_SECONDS if inputs.desired.sleeps_when_unused else 0
+    try:
+        Node(backend.reach_node(inputs.row.pk, 0)).allow_dozing(seconds)
+    except (Temporary, Permanent) as error:
+        logger.warning("sending the sleep setting failed: %s", error.message, extra={"cluster_id": inputs.row.pk})
+
+
+def _wait_for_wake(
+    inputs: read.ReconcileInput, observed: ObservedCluster, action: Action | None
+) -> ReconcileResult | None:
+    if inputs.stall is not None or policy.waiting_reason(inputs.situation):
+        return None
+    if action is None and inputs.open_operation_id is None:
+        return ReconcileResult(observed, None, due_in_seconds=delays.WAITING_SECONDS)
+    waiting = Wait(action.step if action else StepKind.AWAIT_HEALTHY)
+    return ReconcileResult(observed, waiting, waits_for=WAKING, due_in_seconds=delays.WAITING_SECONDS)
+
+
+def _collect(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> None:
+    """Read what is read before any stop, because a sleeper may be suspended or deleted without a wake."""
+    services.record_action()
+    stop = StopEngine((0,))
+    engine_access.collect_before(stop, inputs.row, backend, observed)
+    metering.read_before(stop, inputs, backend, observed)
+    use.observe_before_sleep(inputs.row, inputs.now)
+    cluster_keys.check_before_sleep(inputs.row)

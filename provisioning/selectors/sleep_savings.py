@@ -1,0 +1,45 @@
+"""What an organization has saved because its unused clusters slept."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+from datetime import datetime
+
+from billing.enums import Meter
+from billing.pricing.periods import Period
+from billing.pricing.usage import Usage
+from billing.selectors.forecast import price_further_usage
+from provisioning.models import Cluster, SleptTime
+from tenants.actor import Actor
+from tenants.joint_reads import read_together
+from tenants.roles import Permission
+
+
+@dataclass(frozen=True, slots=True)
+class SleepSaving:
+    """The seconds asleep by the cluster's name, and how much more the month would have cost without them."""
+
+    seconds: list[tuple[str, int]]
+    amount: int
+
+
+def find_sleep_saving(actor: Actor, period: Period, until: datetime) -> SleepSaving | None:
+    """Return the saving of a month up to a time, or None if no cluster has slept. One query in that case."""
+    actor.require(Permission.BILLING_READ)
+    clusters = Cluster.objects.for_organization(actor.organization)
+    ended, sleepers = read_together(
+        SleptTime.objects.for_organization(actor.organization).filter(month=period.month),
+        clusters.filter(asleep_since__lt=until),
+    )
+    slept = [Usage(row.cluster_id, Meter.RUNNING_TIME, row.size, row.seconds) for row in ended]
+    for row in sleepers:
+        seconds = (until - max(row.asleep_since or until, period.since)).total_seconds()
+        slept.append(Usage(row.pk, Meter.RUNNING_TIME, row.size_id, int(seconds)))
+    if not slept:
+        return None
+    names = dict(clusters.filter(pk__in=[usage.resource_id for usage in slept]).values_list("pk", "name"))
+    by_name: Counter[str] = Counter()
+    for usage in slept:
+        by_name[names[usage.resource_id]] += usage.quantity
+    return SleepSaving(by_name.most_common(), price_further_usage(actor.organization, period, slept, until=until))

@@ -1,0 +1,86 @@
+"""The settings, the pages and the bill of a cluster that sleeps when it is unused."""
+
+from datetime import timedelta
+
+import pytest
+
+from billing.enums import Meter
+from billing.pricing.periods import Period
+from provisioning import services
+from provisioning.models import Cluster, SleptTime
+from tenants.db_time import database_now
+from tests.billing.rows import make_price_book
+from tests.console.pages import page, text_of
+from tests.provisioning.conftest import use_system_role
+
+NEW = {"name": "new", "stage": "dev", "plan_type": "small", "channel": "stable"}
+
+
+@pytest.fixture
+def program(bearer, alice):
+    return bearer(alice, "clusters:read", "clusters:write")
+
+
+def save_setting(session, cluster, **fields):
+    generation = Cluster.objects.get(pk=cluster.row.pk).spec_generation
+    return session.post(page("cluster_sleep_when_unused", cluster.row.pk), {"generation": generation, **fields})
+
+
+def test_a_program_turns_sleep_on_and_nothing_else_does(program, orders):
+    url = f"/api/v1/clusters/{orders.row.pk}"
+    assert program.get(url).json()["sleeps_when_unused"] is False
+
+    program.patch(url, {"sleeps_when_unused": True}, format="json")
+
+    assert program.get(url).json()["sleeps_when_unused"] is True
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"stage": "prod"}, "A person must confirm"),
+        ({"is_protected": True}, "A person must confirm"),
+        ({"plan_type": "resilient"}, "Only a cluster with one node"),
+    ],
+)
+def test_a_creation_that_cannot_sleep_is_refused(program, orders, fields, message):
+    response = program.post("/api/v1/clusters", NEW | fields | {"sleeps_when_unused": True}, format="json")
+
+    assert message in response.content.decode()
+
+
+def test_a_cluster_that_becomes_production_needs_a_confirmation(browser, alice, orders):
+    session, settings_page = browser(alice), page("cluster_settings", orders.row.pk)
+    save_setting(session, orders, sleeps_when_unused="on")
+    services.update_cluster(actor=alice.actor, cluster_id=orders.row.pk, stage="prod")
+    assert "A person must confirm that it may sleep" in text_of(session, settings_page)
+
+    save_setting(session, orders, sleeps_when_unused="on", is_sleep_confirmed="on")
+
+    assert "sleeps after 15 minutes" in text_of(session, settings_page)
+
+
+@pytest.mark.parametrize(("stage", "sleeps"), [("dev", True), ("test", False)])
+def test_the_console_proposes_sleep_for_development(browser, alice, orders, stage, sleeps):
+    session = browser(alice)
+    proposed = session.get(page("cluster_new")).context["form"]["sleeps_when_unused"].value()
+    form = NEW | {"stage": stage, "release": f"stable/{orders.row.release_id}", "sleeps_when_unused": proposed}
+
+    preview = session.post(page("cluster_preview"), form).content.decode()
+
+    assert ("It sleeps when it is unused" in preview) == sleeps
+
+
+def test_the_usage_page_shows_what_sleep_has_saved(browser, alice, orders):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 100, 1)])
+    present = Period.at(database_now())
+    use_system_role()
+    cluster = Cluster.objects.filter(pk=orders.row.pk)
+    cluster.update(asleep_since=present.since - timedelta(hours=10))
+    url = f"{page('usage')}?month={present.previous}"
+    assert "€10.00" in text_of(browser(alice), url)
+
+    cluster.update(asleep_since=None)
+
+    assert SleptTime.objects.get(month=present.previous.month).seconds == 36_000
+    assert "€10.00" in text_of(browser(alice), url)

@@ -1,0 +1,120 @@
+"""An unused cluster sleeps, wakes for every operation, and is billed only once a client is back."""
+
+import pytest
+
+from billing.models import InstanceGap, UsageSpan
+from provisioning import services
+from provisioning.models import Cluster, ClusterReading, ClusterUse, Region
+from provisioning.monitoring import readings
+from provisioning.services.operator.sanctions import use
+from tenants.db_time import database_now
+from tests.provisioning.simulation.histories import let_sleep, run_history_of_sleeper, start_sleeper
+from tests.provisioning.simulation.world import HOUR
+
+SEEDS = [pytest.param(seed, marks=() if seed < 1 else pytest.mark.chaos) for seed in range(200)]
+WAKING_REQUESTS = "back_up", "revoke_access", "restart", "resize", "expand_disk", "upgrade", "restore_backup", "move"
+
+
+@pytest.fixture
+def judge(world):
+    judge = start_sleeper(world)
+    let_sleep(world)
+    assert world.row.is_asleep
+    return judge
+
+
+def list_billed(world):
+    return set(UsageSpan.objects.filter(resource=world.cluster_id, until=None).values_list("meter", flat=True))
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_sleepers_history_keeps_the_rule(world, seed):
+    with world.explaining_failures():
+        run_history_of_sleeper(world, seed)
+
+
+def test_a_sleeper_is_healthy_and_pays_for_storage_until_a_client_is_back(world, judge):
+    operations = world.row.operations.count()
+    world.engine.wake()
+    world.run(HOUR)
+    assert (world.shown.phase, world.row.is_asleep, list_billed(world)) == ("healthy", True, {"storage"})
+    assert not InstanceGap.objects.filter(resource=world.cluster_id)
+
+    world.has_clients = True
+    world.run(10)
+
+    assert (world.row.is_asleep, list_billed(world)) == (False, {"storage", "running_time"})
+    assert world.row.operations.count() == operations
+
+
+@pytest.mark.product
+def test_each_operation_wakes_a_sleeper_and_succeeds(world, judge):
+    for name in WAKING_REQUESTS:
+        with world.explaining_failures():
+            assert judge.send_at_rest(name).state == "succeeded"
+            let_sleep(world)
+            assert world.row.is_asleep
+
+
+def test_a_sleeper_is_suspended_without_a_wake_and_stays_so(world, judge):
+    judge.send_at_rest("suspend")
+
+    world.has_clients = True
+    world.run(HOUR)
+
+    assert (world.engine.wakes, world.engine.serves, world.row.asleep_since) == (0, False, None)
+
+
+def test_turning_sleep_off_wakes_it_for_good(world, judge):
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, sleeps_when_unused=False)
+
+    world.run(HOUR)
+
+    assert (world.engine.wakes, world.engine.nodes[0].may_doze) == (1, False)
+    assert "running_time" in list_billed(world)
+
+
+def test_a_revocation_wakes_it_during_maintenance(world, judge):
+    Region.objects.filter(pk="north").update(maintenance_since=database_now())
+
+    judge.send("revoke_access")
+
+    assert world.engine.serves
+
+
+def test_a_region_too_full_for_a_wake_is_an_outage_after_a_minute(world, judge):
+    world.engine.lacks_room = True
+    world.has_clients = True
+    world.run(50)
+    assert world.shown.phase == "healthy"
+
+    world.run(20)
+
+    assert (world.shown.phase, world.row.is_announced_unhealthy) == ("unhealthy", True)
+    assert list_billed(world) == {"storage"}
+
+
+@pytest.mark.product
+def test_only_the_first_scheduled_backup_wakes_it(world, judge):
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, backup_every_hours=1)
+
+    world.run(2.2 * HOUR)
+
+    assert (world.engine.wakes, world.row.backups.filter(reason="scheduled").count()) == (1, 1)
+    assert not Cluster.objects.backup_overdue()
+
+
+@pytest.mark.parametrize("has_work", [True, False])
+def test_the_regular_checks_neither_wake_nor_misjudge_it(world, has_work):
+    start_sleeper(world)
+    world.engine.has_work = has_work
+    let_sleep(world)
+    world.run(600)
+    now = database_now()
+
+    readings.read_due()
+    is_known = use.observe(world.row, now)
+
+    assert (is_known, world.engine.wakes) == (True, 0)
+    assert (ClusterUse.objects.get(cluster=world.cluster_id).used_at == now) == has_work
+    assert not ClusterReading.objects.filter(cluster=world.cluster_id)
