@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+from contextlib import suppress
 from typing import Final
 
 import msgspec
@@ -65,6 +66,30 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     for_cell: int = 0
     is_logs_only: bool = False
     deleted_elsewhere: tuple[tuple[bytes, tuple[str, ...]], ...] = ()
+
+    @property
+    def is_of_cluster(self) -> bool:
+        """Whether every cell has a copy. A deletion names only keys of its own cell, and so stays there."""
+        return not (self.is_deletion or self.for_cell)
+
+    def copy_for(self, cell: int, key_sources: tuple[str, ...]) -> Erasure:
+        """Return another cell's copy, which has its own progress."""
+        # A cell that was added later has nothing to erase, unless a restore brings it something.
+        finished_at = 0 if cell in self.cell_times else self.created_at
+        return msgspec.structs.replace(
+            self,
+            created_at=self.cell_times.get(cell, self.created_at),
+            key_sources=key_sources,
+            erased_at=finished_at,
+            clean_at=finished_at,
+        )
+
+
+def decode_erasures(content: bytes) -> list[Erasure]:
+    """Return the erasures of a file, or none if it is damaged."""
+    with suppress(msgspec.MsgspecError, UnicodeError):
+        return msgspec.json.decode(content, type=list[Erasure])
+    return []
 
 
 def make_digest(secret: bytes, value: str | int | list[str]) -> str:

@@ -35,8 +35,6 @@ DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
 # With this route, the first cell has another cell's view copy its settings.
 COPY_SETTINGS_ROUTE: Final = "POST /shared-settings/copy"
-# With this route, a cell on older data asks another one for the erasures that it lacks.
-MISSED_ERASURES_ROUTE: Final = "POST /shared-settings/erasures"
 REST_TARGET: Final = "v2/"
 NO_VIEW: Final = "This engine runs without a history (--view no)."
 MESSAGE_QUOTA: Final = "message_quota"
@@ -191,7 +189,6 @@ class Progress(msgspec.Struct, tag="Progress"):
         missing_nodes: since when each node that should run has been silent.
         uploaded_erasures: the ids of the unfinished ones that the backup store has; None without a store.
         rewritten_erasures: as in `Stored`, of each other running node that has a view.
-        awaits_erasures: the data may have erased instances, and the node waits until the view has erased them again.
         nodes_with_old_data: those that keep files which no erasure can rewrite.
         sealed_for: the number of the freeze during which the view must change and send nothing, or 0.
         models: changes whenever a process is deployed or deleted.
@@ -221,7 +218,6 @@ class Progress(msgspec.Struct, tag="Progress"):
     missing_nodes: dict[int, int] = {}
     uploaded_erasures: tuple[str, ...] | None = None
     rewritten_erasures: dict[int, tuple[str, ...]] = {}
-    awaits_erasures: bool = False
     nodes_with_old_data: list[int] = []
     sealed_for: int = 0
     models: tuple[int, int] = (0, 0)
@@ -263,7 +259,6 @@ class Stored(msgspec.Struct):
         runs_connectors: None until a person has chosen.
         has_monitors: None until it has read its settings.
         prepared_cells: all cells up to this one have got the first cell's settings from this view.
-        is_serving: it is active, and has applied the erasures that its node awaits.
         used_bytes: what history and events take together.
     """
 
@@ -284,7 +279,6 @@ class Stored(msgspec.Struct):
     needs_snapshot: bool = False
     has_monitors: bool | None = None
     prepared_cells: int = 1
-    is_serving: bool = False
     used_bytes: int = 0
 
 

@@ -82,8 +82,6 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         keeps_connector_jobs: the connectors are off by default.
         known_events, stored_events, archived_events: positions in the event log.
         lag_ms: how far the active view is behind, if slower starts would help it.
-        awaits_erasures: its node's data may have erased instances (`node.view_host.erasure_hold`).
-        has_erased: the other nodes need not wait for that any more.
     """
 
     generation: int = 0
@@ -110,5 +108,3 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     has_monitors: bool | None = None
     prepared_cells: int = 1
     lag_ms: int = 0
-    awaits_erasures: bool = False
-    has_erased: bool = False

@@ -33,8 +33,8 @@ RESTORED_SETTINGS: Final = "restored-settings.json"
 RESTORED_OFFSETS: Final = "restored-offsets.json"
 # Until the view has taken them, the erasures in the store, which may be newer than the backup.
 RESTORED_ERASURES: Final = "restored-erasures.json"
-# Marks data that may have erased instances, until the view has erased them again.
-AWAITS_ERASURES: Final = "awaits-erasures"
+# The other cells' erasures, from a decision to continue until the next start.
+PEER_ERASURES: Final = "peer-erasures.json"
 # The history that belongs to this version, until the view has taken it.
 RESTORED_HISTORY: Final = "history"
 # A copy of the freeze in the logs, which a node needs before it has read them.
@@ -63,7 +63,7 @@ _ENTRIES: Final = (
     RESTORED_SETTINGS,
     RESTORED_OFFSETS,
     RESTORED_ERASURES,
-    AWAITS_ERASURES,
+    PEER_ERASURES,
     RESTORED_HISTORY,
 )
 # Data of this release needs no `origin.json` until it is restored or upgraded.

@@ -63,8 +63,6 @@ _READ_SECONDS: Final = 9.0
 _RETURN_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.01
 _MIRROR_SECONDS: Final = 1.0
-# This is longer than the wait for a silent cell.
-_ERASURE_ATTEMPT_SECONDS: Final = 20.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
 # A shortage that ends within half a minute costs no history.
@@ -166,7 +164,6 @@ class ViewProcess:
                 await asyncio.wait_for(self._replicator.confirm(), PATIENCE_SECONDS)
         self._replicator.is_in_use = view.erasures.is_active = True
         # Neither a client nor an export may see what a restore has brought back.
-        await self._repeat_erasures(view)
         with suppress(TimeoutError):
             await asyncio.wait_for(view.erasures.wait_until_erased(), PATIENCE_SECONDS)
         view.repairs.delete_unconfirmed()
@@ -180,13 +177,6 @@ class ViewProcess:
             work.append(self._export_after_copy(view))
         self._is_active.set()
         await asyncio.gather(*work)
-
-    async def _repeat_erasures(self, view: View) -> None:
-        """However long this takes, only an operator can end the wait."""
-        while self._progress.awaits_erasures:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(view.sharing.repeat_erasures(), _ERASURE_ATTEMPT_SECONDS)
-                return
 
     async def _export_after_copy(self, view: View) -> None:
         """While this cell was down, an export may have been removed or paused, or some of its data erased."""
@@ -290,19 +280,16 @@ class ViewProcess:
             runs_connectors=view.connectors.settings.choice,
             has_monitors=bool(view.monitors.definitions),
             prepared_cells=view.sharing.prepared_cells,
-            is_serving=self._is_active.is_set(),
             used_bytes=measure_used(view),
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
         is_read = request.method == "GET"
-        # Two cells on older data would otherwise wait for each other.
-        if request.rest_route != messages.MISSED_ERASURES_ROUTE:
-            try:
-                async with asyncio.timeout(_READ_SECONDS if is_read else None):
-                    await self._is_active.wait()
-            except TimeoutError:
-                return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=_NOT_SERVING, title="UNAVAILABLE")
+        try:
+            async with asyncio.timeout(_READ_SECONDS if is_read else None):
+                await self._is_active.wait()
+        except TimeoutError:
+            return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=_NOT_SERVING, title="UNAVAILABLE")
         view = await self._started
         view.sender_keys.revoke_below(request.revoked_below_version)
         if is_read:

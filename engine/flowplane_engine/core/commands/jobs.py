@@ -6,6 +6,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands import camunda7_jobs
+from flowplane_engine.core.commands.erased_trees import stop_erased
 from flowplane_engine.core.commands.late_results import LateResults
 from flowplane_engine.core.flow.command_limits import check_room
 from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, ThrownError
@@ -70,6 +71,8 @@ class Jobs:
             jobs = queue.list_first(self._state.pages.load_jobs(type_, limit))
         else:
             jobs = queue.list_first(limit)
+        if self._state.erased_roots:
+            jobs = stop_erased(self._tokens, jobs)
         for job in jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
         if is_limited and jobs:

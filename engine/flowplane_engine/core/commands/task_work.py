@@ -54,7 +54,12 @@ def find_task_for(state: State, key: int, work: TaskWork) -> Job:
     """Return an open task to which the caller may do this. Raises `CommandRejected`."""
     task = state.find_wait(key)
     caller = work.caller
-    if not isinstance(task, Job) or task.type not in TASK_TYPES or task.kind:
+    if (
+        not isinstance(task, Job)
+        or task.type not in TASK_TYPES
+        or task.kind
+        or task.owner.root.key in state.erased_roots
+    ):
         raise _not_found()
     headers = decode_headers(task.headers)
     people = TaskPeople.in_headers(headers)

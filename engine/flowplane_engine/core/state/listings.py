@@ -106,7 +106,7 @@ def list_user_tasks(state: State) -> Iterator[Job]:
                 task = copies[key]
             else:
                 task = state.user_tasks.get(key)
-            if isinstance(task, Job):
+            if isinstance(task, Job) and task.owner.root.key not in state.erased_roots:
                 yield task
 
 

@@ -75,6 +75,7 @@ def list_memory(state: State) -> rows.Tables:
         loans=state.loans,
         shared_topics=sorted(state.shared_topics),
         deferred_requests=state.deferred_requests,
+        erased_roots=sorted(state.erased_roots),
         changes=state.changes,
     )
 
@@ -124,6 +125,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.loans = tables.loans
     state.shared_topics = set(tables.shared_topics)
     state.deferred_requests = tables.deferred_requests
+    state.erased_roots = set(tables.erased_roots)
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:

@@ -159,6 +159,8 @@ class State:
         # When a tree was last stopped or continued, or a pause has begun or ended whose times `Controls.pauses` lacks.
         # No snapshot has this.
         self.untimed_change_at = 0
+        # The erased trees that older data has brought back (`core.commands.erased_trees`).
+        self.erased_roots: set[int] = set()
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -332,6 +334,7 @@ class State:
 
     def _purge_log(self, event: e.LogPurged) -> None:
         self.wants_snapshot |= not event.padding
+        self.erased_roots = {key for key in self.erased_roots if key in self.instances or self.pages.has(key)}
 
     def _deploy_resource(self, event: e.ResourceDeployed) -> None:
         if partition_of_key(event.resource.key) == self.partition:
@@ -569,6 +572,7 @@ class State:
         match wait:
             case Incident(stops_tree=True):
                 self.stopped.discard(wait.wait_key)
+                self.erased_roots.discard(wait.wait_key)
                 self._update_holds(wait.owner.walk())
             case MessageSubscription():
                 self.message_subscriptions.remove((wait.name, wait.correlation_key), wait.key)

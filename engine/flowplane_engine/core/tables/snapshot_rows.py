@@ -240,6 +240,7 @@ class Tables(_Row):
     shared_topics: list[int] = []
     deferred_requests: list[RequestDeferred] = []
     changes: list[Change] = []
+    erased_roots: list[int] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

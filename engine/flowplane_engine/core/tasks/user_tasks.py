@@ -75,7 +75,7 @@ def find_user_task(state: State, key: int) -> Job:
     """Return an open user task. Raises `CommandRejected`."""
     state.pages.load(key)
     task = state.user_tasks.get(key)
-    if task is None:
+    if task is None or task.owner.root.key in state.erased_roots:
         reason = f"No open user task has the key {key}: it may be completed, or its instance has ended."
         raise CommandRejected(RejectionCode.NOT_FOUND, reason)
     return task

@@ -4,27 +4,29 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.commands.erased_trees import mark_erased
 from flowplane_engine.node.backup.contents import ERASURES_FILE, Reason, TransferFailed
 from flowplane_engine.node.backup.outcome import run_transfer
 from flowplane_engine.node.backup.transfer import DownloadErasures, StoreErasures, Transfer
-from flowplane_engine.protocol.erasures import Erasure
+from flowplane_engine.protocol.erasures import Erasure, decode_erasures, make_digest
 from flowplane_engine.protocol.messages import Section
+from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.layout import FIRST_CELL
-from flowplane_engine.storage.versions import RESTORED_ERASURES
+from flowplane_engine.storage.versions import PEER_ERASURES, RESTORED_ERASURES
 from flowplane_engine.support.file_errors import read_unless_lost
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from pathlib import Path
 
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.backup.contents import Chain
     from flowplane_engine.node.settings import Settings
-    from flowplane_engine.storage.versions import DataVersions
+    from flowplane_engine.storage.versions import DataVersions, Origin
 
 _LOCAL_FILE: Final = f"{Section.ERASURES}.json"
 _POLL_SECONDS: Final = 1.0
@@ -115,19 +117,37 @@ class ErasureCopy:
 
 
 def _read(file: Path) -> list[Erasure]:
-    return _decode(read_unless_lost(file))
+    return decode_erasures(read_unless_lost(file))
 
 
-def _decode(content: bytes) -> list[Erasure]:
-    with suppress(msgspec.MsgspecError, UnicodeError):
-        return msgspec.json.decode(content, type=list[Erasure])
-    return []
+def find_key_sources(settings: Settings, origin: Origin) -> tuple[frozenset[str], tuple[str, ...]]:
+    """Return the `key_sources` and the `own_sources` of `ViewSettings`."""
+    prefix = settings.store.prefix if settings.store else ""
+    if origin.backup:
+        return frozenset({origin.backup, Source.parse(origin.backup).prefix}), (origin.backup, prefix)
+    return frozenset({prefix}), (prefix, prefix)
 
 
-def has_erasures_after(time: int, data: Path, fetched: bytes | None) -> bool:
-    """Return whether data of this time may have something that a node's erasures or the fetched ones have erased."""
-    erasures = _read(data / _LOCAL_FILE) + _decode(fetched or b"")
-    return any(not (it.is_deletion or it.for_cell or 0 < it.clean_at < time) for it in erasures)
+def add_peer_erasures(fetched: bytes | None, settings: Settings, origin: Origin) -> list[Erasure]:
+    """Return the store's erasures, and copies of those that only other cells have."""
+    key_sources, own_sources = find_key_sources(settings, origin)
+    own = {it.id: it for it in (*_read(settings.data / RESTORED_ERASURES), *decode_erasures(fetched or b""))}
+    for erasure in _read(settings.data / PEER_ERASURES):
+        is_foreign = key_sources.isdisjoint(erasure.key_sources)
+        own.setdefault(erasure.id, erasure.copy_for(settings.layout.cell, () if is_foreign else own_sources))
+    return list(own.values())
+
+
+def mark_erased_trees(state: State, restored: list[Erasure], settings: Settings, origin: Origin) -> None:
+    """Mark what these erasures or the node's own ones name. In another cluster's data, a key alone proves nothing."""
+    key_sources, _ = find_key_sources(settings, origin)
+    digests: dict[bytes, set[str]] = {}
+    for erasure in {it.id: it for it in (*restored, *_read(settings.data / _LOCAL_FILE))}.values():
+        is_foreign = erasure.has_key_conflict or key_sources.isdisjoint(erasure.key_sources)
+        if erasure.roots and erasure.is_of_cluster and not is_foreign:
+            digests.setdefault(erasure.secret, set()).update(erasure.roots)
+    if digests:
+        mark_erased(state, lambda key: any(make_digest(secret, key) in named for secret, named in digests.items()))
 
 
 async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> bytes | None:

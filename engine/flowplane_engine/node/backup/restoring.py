@@ -14,10 +14,16 @@ from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.node.backup.cut import replay_together, select_batches
 from flowplane_engine.node.backup.entries import read_entries
-from flowplane_engine.node.backup.erasures import decrypt_erasures, fetch_own_erasures, has_erasures_after
+from flowplane_engine.node.backup.erasures import (
+    add_peer_erasures,
+    decrypt_erasures,
+    fetch_own_erasures,
+    mark_erased_trees,
+)
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import OFFSETS, Entry, Restored, RestoredOffsets
+from flowplane_engine.protocol.erasures import Erasure, decode_erasures
 from flowplane_engine.protocol.event_log import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.protocol.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.protocol.messages import FOLDER, Section, has_settings
@@ -33,8 +39,8 @@ from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
 from flowplane_engine.storage.versions import (
     AWAITS_CELLS,
-    AWAITS_ERASURES,
     FREEZE_FILE,
+    PEER_ERASURES,
     RESTORED_ERASURES,
     RESTORED_HISTORY,
     RESTORED_OFFSETS,
@@ -218,9 +224,9 @@ async def restore(
             write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[min(replays)].engine.state.freeze))
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
-        restored_time = backup.manifest.until or backup.manifest.taken_at
-        if not is_move and has_erasures_after(restored_time, settings.data, backup.erasures):
-            write_durably(folder.path / AWAITS_ERASURES, b"")
+        erasures = decode_erasures(backup.erasures or b"")
+        for replay in () if is_move else replays.values():
+            mark_erased_trees(replay.engine.state, erasures, settings, requested)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
             _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states, is_move=is_move)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
@@ -277,18 +283,17 @@ def _leave_history(
     (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
 
 
-async def restore_erasures(versions: DataVersions, settings: Settings) -> None:
-    """Give data that may have missed erasures the store's list of them. Raises `CannotRun` or `OSError`."""
+async def restore_erasures(versions: DataVersions, settings: Settings) -> list[Erasure]:
+    """Give older data the erasures of the store and the other cells. Raises `CannotRun` or `OSError`."""
     try:
-        erasures = await fetch_own_erasures(versions, settings)
+        fetched = await fetch_own_erasures(versions, settings)
     except TransferFailed as error:
         problem, reason = _FAILURES[error.reason]
         raise CannotRun(problem, f"The cluster needs its erasures from the backup store, but {reason}.") from None
-    if erasures:
-        write_privately(settings.data / RESTORED_ERASURES, erasures)
-    # The other cells may know erasures that the store lacks.
-    if settings.layout.cells > 1 or has_erasures_after(0, settings.data, erasures):
-        write_durably(settings.data / AWAITS_ERASURES, b"")
+    if erasures := add_peer_erasures(fetched, settings, versions.current):
+        write_privately(settings.data / RESTORED_ERASURES, msgspec.json.encode(erasures))
+    (settings.data / PEER_ERASURES).unlink(missing_ok=True)
+    return erasures
 
 
 async def _load(

@@ -15,6 +15,7 @@ from flowplane_engine.storage.conversion import Conversion
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from flowplane_engine.node.cells.other_cells import OtherCells
     from flowplane_engine.node.cluster.heartbeats import Peers
     from flowplane_engine.node.cluster.replica import ClusterReplica
     from flowplane_engine.storage.folder import DataFolder
@@ -34,13 +35,19 @@ class DataWatch:
     """
 
     def __init__(
-        self, folder: DataFolder, replicas: Collection[ClusterReplica], peers: Peers, *, requires_data: bool
+        self,
+        folder: DataFolder,
+        replicas: Collection[ClusterReplica],
+        peers: Peers,
+        cells: OtherCells,
+        *,
+        requires_data: bool,
     ) -> None:
         self._folder = folder
         self._replicas = replicas
         self._peers = peers
         self._requires_data = requires_data
-        self.decision = LossDecision(folder, self.find_loss, self._save_memory)
+        self.decision = LossDecision(folder, cells, self.find_loss, self._save_memory)
         self._known_survivors: set[int] = set()
         self._stored_at = 0
         self._complete_until = 0

@@ -98,7 +98,7 @@ class ClusterNode(Node):
         self._keepalive = Keepalive(self._token, self._connection, idling, self._has_loaded_states)
         self._peers = Peers()
         self._rebuild = RebuildWatch(Rebuilds(folder.path, settings.disk_reserve_bytes), self._link)
-        self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
+        self._data = DataWatch(folder, replicas.values(), self._peers, self.cells, requires_data=settings.requires_data)
         if self._link.lacks_log:
             self._data.note_missing_log()
         creates_logs = layout.has_log_server and not settings.requires_data

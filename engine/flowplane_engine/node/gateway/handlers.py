@@ -21,7 +21,6 @@ from flowplane_engine.node.gateway.calls.migrations import MigrationCalls
 from flowplane_engine.node.gateway.calls.starts import StartCalls
 from flowplane_engine.node.gateway.calls.user_tasks import UserTaskCalls
 from flowplane_engine.node.gateway.calls.variable_changes import VariableChangeCalls
-from flowplane_engine.node.gateway.erased_data import READING_CALLS, run_after_erasures
 from flowplane_engine.node.gateway.work_kinds import taking_turns
 
 if TYPE_CHECKING:
@@ -109,7 +108,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "DeleteMessages": controls.delete_messages,
         "Purge": controls.purge,
     }
-    handlers = {
+    return {
         **{name: taking_turns(partition, name, handler) for name, handler in handlers.items()},
         # Workers get their jobs with the next batch.
         "ActivateJobs": jobs.activate,
@@ -118,7 +117,6 @@ def partition_handlers(partition: Partition) -> Handlers:
         "RunCamunda7": partial(_run_camunda7, partition),
         "StartCamunda7": partial(_run_camunda7, partition),
     }
-    return handlers | {name: partial(run_after_erasures, partition, handlers[name]) for name in READING_CALLS}
 
 
 async def _run_camunda7(partition: Partition, call: Camunda7Call) -> Found:

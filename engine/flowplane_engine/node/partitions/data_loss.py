@@ -8,12 +8,14 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.management_server import NOT_READY, json_response
+from flowplane_engine.node.partitions.peer_erasures import PeerErasures
 from flowplane_engine.storage.continuation import Continuation
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from flowplane_engine.node.cells.other_cells import OtherCells
     from flowplane_engine.node.management_server import Query
     from flowplane_engine.node.server.http import HttpResponse
     from flowplane_engine.storage.folder import DataFolder
@@ -59,11 +61,13 @@ class LossDecision:
     def __init__(
         self,
         folder: DataFolder,
+        cells: OtherCells,
         find_loss: Callable[[], DataLoss | None],
         save_memory: Callable[[], None] = lambda: None,
     ) -> None:
         """`save_memory` stores what only this process has. It may raise `OSError`."""
         self._folder = folder
+        self._erasures = PeerErasures(cells, folder.path)
         self._find_loss = find_loss
         self._save_memory = save_memory
         self._continuation = Continuation(folder.path)
@@ -85,6 +89,9 @@ class LossDecision:
         if loss.next_node != node_id:
             return json_response({"error": _explain_refusal(loss), "node_id": loss.next_node}, HTTPStatus.CONFLICT)
         try:
+            await self._erasures.fetch()
+            if self._find_loss() != loss:
+                return NOT_READY
             self._save_memory()
             self._continuation.decide(self._folder.last_positions, is_last=loss.surviving_nodes == [node_id])
         except OSError as error:

@@ -70,14 +70,12 @@ class JobDispatcher:
     Attributes:
         own: the workers that wait for this partition alone, while this node leads it.
         shared: the workers that wait for all partitions (`node.partitions.ready_jobs`).
-        awaits_erasures: says whether the partition may have erased instances, so that no job is handed out.
     """
 
     def __init__(self, host: Host) -> None:
         self.own = Waiters(self._request_activation)
         self.shared = Waiters(self._request_activation)
         self.ages = KeyAges()
-        self.awaits_erasures: Callable[[], bool] = lambda: False
         self._host = host
         self._activations: list[JobActivation] = []
         self._loading_seconds = 0.0
@@ -114,7 +112,7 @@ class JobDispatcher:
 
     def can_serve(self, job_type: str) -> bool:
         """See `JobSource`."""
-        return self._host.accepts_commands and self._has_available(job_type) and not self.awaits_erasures()
+        return self._host.accepts_commands and self._has_available(job_type)
 
     def _has_available(self, job_type: str) -> bool:
         state = self._host.engine.state
@@ -202,8 +200,6 @@ class JobDispatcher:
                 self.shared.add(waiter)
 
     def _hand_out_to(self, waiter: Waiter, limit: int, waiters: Waiters) -> None:
-        if self.awaits_erasures():
-            return
         engine = self._host.engine
         request = waiter.request
         handed: list[HandedJob] = []
@@ -225,6 +221,9 @@ class JobDispatcher:
                 request.keys,
                 request.lease_seed,
             )
+            if not jobs and engine.state.erased_roots and engine.events:
+                # Erased instances were stopped, and the jobs behind theirs follow with the next batch.
+                self._host.request_commit()
             is_full = False
             for job in jobs:
                 try:

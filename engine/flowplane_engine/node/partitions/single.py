@@ -45,7 +45,7 @@ class SingleNode(Node):
         self._problem: Problem | None = None
         self._has_read_logs = False
         self._lacks_data = (folder.path / FOUND_EMPTY_FILE).exists() and not any(folder.last_positions.values())
-        self._decision = LossDecision(folder, self._find_loss)
+        self._decision = LossDecision(folder, self.cells, self._find_loss)
         self.growth.aim_for(max(replicas))
 
     @property

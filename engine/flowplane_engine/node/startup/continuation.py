@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from contextlib import ExitStack, closing
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import uvloop
@@ -12,6 +13,7 @@ from msgspec.structs import replace
 from flowplane_engine.core.commands.recovery import mark_salvaged_outboxes, repeat_additions
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
+from flowplane_engine.node.backup.erasures import mark_erased_trees
 from flowplane_engine.node.backup.restoring import restore_erasures
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
@@ -29,6 +31,9 @@ from flowplane_engine.support.file_errors import find_lack
 from flowplane_engine.support.files import sync
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.node.settings import Settings
     from flowplane_engine.storage.continuation import Decision
     from flowplane_engine.storage.folder import DataFolder
@@ -45,11 +50,12 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
     Raises:
         CannotRun, OSError: the next start tries again.
     """
-    uvloop.run(restore_erasures(versions, settings))
+    erasures = uvloop.run(restore_erasures(versions, settings))
+    mark_erased = partial(mark_erased_trees, restored=erasures, settings=settings, origin=versions.current)
     try:
         known_states = KnownStates(folder)
         for partition in folder.layout.partition_ids:
-            _save_what_is_left(folder, partition, settings, decision, known_states)
+            _save_what_is_left(folder, partition, settings, decision, known_states, mark_erased)
             if folder.layout.cells > 1:
                 LogWriters(folder, partition).erase()
     except (RecordNotApplied, UnknownRecord, PagesFailed) as error:
@@ -95,7 +101,12 @@ def create_single_logs(folder: DataFolder, settings: Settings) -> None:
 
 
 def _save_what_is_left(
-    folder: DataFolder, partition: int, settings: Settings, decision: Decision, known_states: KnownStates
+    folder: DataFolder,
+    partition: int,
+    settings: Settings,
+    decision: Decision,
+    known_states: KnownStates,
+    mark_erased: Callable[[State], None],
 ) -> None:
     snapshots = folder.snapshots_of(partition)
     paging = Paging(snapshots, partition, folder.layout, settings.memory_limit_bytes)
@@ -115,6 +126,7 @@ def _save_what_is_left(
         known_until = next((time for time in (reported.time, state.now) if time > _EMPTY_STATE_TIME), created_at)
         state.last_key = max(state.last_key, reported.last_key) + count_keys_since(known_until) + count_lost_keys(0)
         mark_salvaged_outboxes(state.outboxes, folder.layout.partition_ids)
+        mark_erased(state)
         # The gap in the history ends at the snapshot's time, and must cover all that may be lost.
         state.now = max(state.now, decision.at)
         # An older copy may be from before earlier continuations, whose positions it must skip too.

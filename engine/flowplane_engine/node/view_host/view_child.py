@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import msgspec
 
+from flowplane_engine.node.backup.erasures import find_key_sources
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partitions.defects import describe_defects
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.server.trace_context import AUTHOR_ID
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
-from flowplane_engine.node.view_host.erasure_hold import ErasureHold
 from flowplane_engine.node.view_host.history_lag import HistoryLag
 from flowplane_engine.node.view_host.history_limit import HistoryLimit
 from flowplane_engine.node.view_host.reached_limits import ReachedLimits
@@ -39,7 +39,6 @@ from flowplane_engine.protocol.messages import (
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
-from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.layout import FIRST_CELL
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
@@ -131,7 +130,6 @@ class ViewChild:
         self.history_bytes: int | None = None
         self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
-        self.erasure_hold = ErasureHold(node, settings.data, has_view=settings.has_view)
         self.start_process: Callable[[str, socket.socket], ChildProcess] = _start_process
         self._node = node
         self._settings = settings
@@ -259,12 +257,7 @@ class ViewChild:
 
     def _launch(self, connection: socket.socket, generation: int) -> ChildProcess:
         settings = self._settings
-        backup = self._origin.backup
-        prefix = settings.store.prefix if settings.store else ""
-        if backup:
-            key_sources = {backup, Source.parse(backup).prefix}
-        else:
-            key_sources = {prefix}
+        key_sources, own_sources = find_key_sources(settings, self._origin)
         own = messages.ViewSettings(
             data=str(settings.data),
             max_bytes=settings.view_disk_bytes,
@@ -279,8 +272,8 @@ class ViewChild:
             or Generation.read(settings.data).folder
             or str(settings.data.resolve()),
             generation=generation if self._node.layout.is_cluster else 0,
-            key_sources=frozenset(key_sources),
-            own_sources=(backup or prefix, prefix),
+            key_sources=key_sources,
+            own_sources=own_sources,
             is_test=settings.is_test,
             cells=self._node.layout.cells,
             oldest_token_version=min(settings.token_versions),
@@ -366,7 +359,6 @@ class ViewChild:
         progress.sealed_for = node.freeze.sealed_for
         progress.models = stamp_models(node)
         progress.runs_connectors_by_default = self.connector_default.is_on
-        progress.awaits_erasures = self.erasure_hold.is_on()
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
         peers = {node_id: report for node_id, report in node.list_peer_views().items() if report}
         progress.rewritten_erasures = {
@@ -378,19 +370,11 @@ class ViewChild:
         progress.nodes_with_old_data = sorted(nodes_with_old_data)
         return progress
 
-    def follow_erasures(self) -> None:
-        """Begin or end the node's wait for erasures. After a failure of the disk, the next call tries again."""
-        with suppress(OSError):
-            self.erasure_hold.follow(is_view_serving=self.stored.is_serving)
-
     async def _report_once(self, channel: Channel) -> Progress:
         progress = self._describe_progress()
         self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
         self._answered_at = time.monotonic()
         self.lag.follow(self.stored, sum(log.last for log in progress.logs.values()))
-        if progress.awaits_erasures:
-            self.follow_erasures()
-            self.has_news.set()
         self.history_bytes = self.stored.used_bytes or self.history_bytes
         if progress.cluster_variables is not None:
             self._sent_variables = progress.cluster_variables

@@ -23,7 +23,7 @@ from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.history import ORIGINALS
 from flowplane_engine.protocol.roles import Fitness, Generation, ViewReport
 from flowplane_engine.storage.log.client import RequestFailed
-from flowplane_engine.storage.versions import AWAITS_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS
+from flowplane_engine.storage.versions import RESTORED_HISTORY, RESTORED_SETTINGS
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import rename_durably, sync_tree
 from flowplane_engine.support.redaction import describe_failure
@@ -52,13 +52,7 @@ FIRST_SCRUB_SECONDS: Final = 30.0
 _SCRUB_SECONDS: Final = 86_400.0
 _RECHECK_SECONDS: Final = 2.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
-_FILES_WITH_WORK: Final = (
-    messages.EVENTS_FILE,
-    messages.DAMAGED_FILES,
-    RESTORED_SETTINGS,
-    RESTORED_HISTORY,
-    AWAITS_ERASURES,
-)
+_FILES_WITH_WORK: Final = (messages.EVENTS_FILE, messages.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
 _DAMAGED_MARK: Final = ".damaged-"
 _DAMAGED_DATA: Final = (f"*{_DAMAGED_MARK}*/*.db*", f"{RESTORED_SETTINGS}{_DAMAGED_MARK}*")
 _FITNESS: Final = {"current": Fitness.CURRENT, "behind": Fitness.BEHIND, "no_space": Fitness.INCOMPLETE}
@@ -105,7 +99,7 @@ class ViewKeeper:
     def state(self) -> str:
         """The state of this node's view, as one word."""
         if self.child.is_running:
-            if self.child.is_silent or (self.child.erasure_hold.is_marked and self.child.stored.state == "current"):
+            if self.child.is_silent:
                 return "behind"
             return self.child.stored.state
         if self.child.is_dozing:
@@ -194,8 +188,6 @@ class ViewKeeper:
             stored_events=child.stored.event_position,
             archived_events=events.archived_position,
             rewritten_erasures=child.stored.rewritten_erasures,
-            awaits_erasures=child.erasure_hold.is_marked,
-            has_erased=child.stored.is_serving or child.erasure_hold.is_waived,
             quiet_for=quiet_for,
             runs_connectors=child.stored.runs_connectors,
             has_monitors=False if is_idle else child.stored.has_monitors,
@@ -209,7 +201,6 @@ class ViewKeeper:
 
         Requests call `_describe` too, and must neither wait for the disk nor fail with it.
         """
-        self.child.follow_erasures()
         try:
             self._has_space = self._node.capacity.disk.spare_bytes >= _AMPLE_SPACE_BYTES
             # This runs four times a second, and one listing costs a fraction of the searches.

@@ -6,10 +6,8 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.erasures import Erasure
-from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE, MISSED_ERASURES_ROUTE
+from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE
 from flowplane_engine.protocol.routes.declaration import Router
-from flowplane_engine.view.actions.erasure.copies import list_for_cell
 from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS
 from flowplane_engine.view.queries.request import FeatureRequest
 from flowplane_engine.view.shared_settings.content import CopyRequest, SharedSettings, SharingView, read_shared
@@ -34,9 +32,3 @@ def _read_settings(request: _Request) -> SharedSettings:
 @route("POST", COPY_SETTINGS_ROUTE.removeprefix("POST "))
 async def _copy_settings(request: _Request) -> None:
     await request.view.sharing.copy()
-
-
-@route("POST", MISSED_ERASURES_ROUTE.removeprefix("POST "))
-def _list_missed_erasures(request: _Request) -> list[Erasure]:
-    asked = msgspec.json.decode(request.body, type=CopyRequest)
-    return list_for_cell(request.view.erasures, request.view.settings, asked.cell, asked.erasure_ids)

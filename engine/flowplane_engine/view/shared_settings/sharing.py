@@ -14,11 +14,9 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.core.records.freeze import FROZEN_REASON
-from flowplane_engine.protocol.erasures import Erasure
-from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE, MISSED_ERASURES_ROUTE, ClientRequest, Section
+from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE, ClientRequest, Section
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.storage.layout import FIRST_CELL
-from flowplane_engine.view.actions.erasure.copies import adopt_erasures
 from flowplane_engine.view.queries.request import writing
 from flowplane_engine.view.settings.retention import Periods
 from flowplane_engine.view.shared_settings.content import (
@@ -49,27 +47,6 @@ class SettingsSharing:
         self._copying = asyncio.Lock()
         view.store.listeners.append(self._note_file)
         view.erasures.on_add = self._note_change
-
-    async def repeat_erasures(self) -> None:
-        """As the active view of a cell on older data, return when nothing is left of what any cell has erased."""
-        view = self._view
-        while not (view.follower.progress.is_current and await self._fetch_erasures()):
-            await asyncio.sleep(_RETRY_SECONDS)
-        await view.follower.catch_up()
-        await view.erasures.wait_until_erased()
-
-    async def _fetch_erasures(self) -> bool:
-        """Return whether this view has all erasures now. Every cell has them all, so one answer is enough."""
-        view = self._view
-        others = view.cells.others
-        request = CopyRequest(view.cells.own, set(view.erasures.entries))
-        answers = await view.cells.collect(others, MISSED_ERASURES_ROUTE, request, list[Erasure])
-        try:
-            for erasures in answers.values():
-                adopt_erasures(view.erasures, view.settings, erasures)
-        except OSError:
-            return False
-        return bool(answers) or not others
 
     # The first cell ---------------------------------------------------------------------------------------------------
 

@@ -17,6 +17,12 @@ from tests.view.shared_settings.parts import CellClient
 pytestmark = pytest.mark.faults
 
 MAX_SKIPPED_KEYS = 10**10
+CRASHING_VIEW = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.protocol import messages
+messages.MODULE = "missing"
+main()
+"""
 RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
 
 
@@ -134,20 +140,17 @@ def test_an_older_copy_shows_no_erased_instance_to_workers_or_searches(tmp_path,
             assert client.keys(state="active") == [kept]
 
 
-def test_without_another_cell_only_an_operator_lets_an_older_copy_hand_out_jobs(tmp_path):
+def test_an_older_copy_needs_neither_its_view_nor_another_cell_to_withhold_only_the_erased_jobs(tmp_path):
     with Cells(tmp_path, "--view", "yes") as cluster:
-        erase_after_copy(cluster, 2)
+        kept = erase_after_copy(cluster, 2)
         decide_to_continue(cluster, 1)
         cluster.kill_cell(1)
-        cluster.start(1)
-        cluster.wait_until(lambda: cluster.nodes[1].status()["state"] == "serving")
-        with CellClient(cluster.nodes[1].port) as client:
-            assert client.take_jobs("pay") == []
-            assert "repeats its erasures" in client.http.get(f"user-tasks/{2 * 2**51 + 1}/form").text
 
-            (cluster.nodes[1].folder / "awaits-erasures").unlink()
+        cluster.start(1, program=("-c", CRASHING_VIEW))
 
-            assert len(cluster.wait_until(lambda: client.take_jobs("pay"))) == 2
+        expected = {int(kept), cluster.create_on(2)}
+        assert cluster.wait_for_jobs("pay", expected).keys() == expected
+        assert cluster.nodes[1].status()["view"] != "current"
 
 
 def test_a_first_cell_from_before_a_growth_continues_with_the_added_cell(tmp_path):

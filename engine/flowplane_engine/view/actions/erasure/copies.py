@@ -13,23 +13,9 @@ if TYPE_CHECKING:
 
 
 def list_for_cell(erasures: Erasures, settings: ViewSettings, cell: int, known_ids: set[str]) -> list[Erasure]:
-    """Return the erasures that a cell lacks. A deletion names only keys of its own cell, and so stays there."""
-    copies = []
-    for erasure in erasures.list_with_restored():
-        if erasure.id in known_ids or erasure.is_deletion or erasure.for_cell:
-            continue
-        # A cell that was added later has nothing to erase, unless a restore brings it something.
-        finished_at = 0 if cell in erasure.cell_times else erasure.created_at
-        copies.append(
-            replace(
-                erasure,
-                created_at=erasure.cell_times.get(cell, erasure.created_at),
-                key_sources=tuple(settings.key_sources.intersection(erasure.key_sources)),
-                erased_at=finished_at,
-                clean_at=finished_at,
-            )
-        )
-    return copies
+    """Return the erasures that a cell lacks."""
+    missing = (it for it in erasures.list_with_restored() if it.is_of_cluster and it.id not in known_ids)
+    return [it.copy_for(cell, tuple(settings.key_sources.intersection(it.key_sources))) for it in missing]
 
 
 def adopt_erasures(erasures: Erasures, settings: ViewSettings, copies: list[Erasure]) -> None:

@@ -38,7 +38,6 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _INTERVAL_SECONDS: Final = 1.0
-_POLL_SECONDS: Final = 0.1
 _REPLICATION_SECONDS: Final = 1.5
 _MAX_PAUSE_SECONDS: Final = 60.0
 # The view answers nothing while it rewrites its files, so it then rests this many times as long.
@@ -98,6 +97,7 @@ class Erasures:
         self._checked_event = 0
         self._rests_until = 0.0
         self._collector = DeletionCollector(database)
+        self._has_erased = asyncio.Event()
         self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
         self.reload()
 
@@ -195,11 +195,9 @@ class Erasures:
     async def wait_until_erased(self) -> None:
         """Return when the engine has also given up the running instances and messages that `prepare` has left."""
         self._collector.open_id = ""
-        while erasures := self.list_with_restored():
-            mark = self._make_mark(erasures)
-            if mark == self._erased_mark or self._is_applied(mark):
-                return
-            await asyncio.sleep(_POLL_SECONDS)
+        erasures = self.list_with_restored()
+        if erasures and not self._is_applied(self._make_mark(erasures)):
+            await self._has_erased.wait()
 
     async def wait_for_copies(self) -> None:
         """Return when the rows are gone that the first cell's erasures name."""
@@ -236,6 +234,7 @@ class Erasures:
             self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
         self._erased_mark = mark
         self._checked_event = last_event
+        self._has_erased.set()
         erased = {it.id for it in erasures}
         self._note(
             [it.id for it in self.entries.values() if it.id in erased and not it.erased_at], erased_at=read_wall_ms()
