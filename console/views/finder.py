@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
+from typing import Any
 from uuid import UUID
 
 from django.http import HttpRequest, HttpResponse
@@ -85,19 +86,21 @@ def find_in_view(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRe
 
 def _respond(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
     query = request.GET.get("q", "").strip()
-    context: dict[str, object] = {"query": query, "matches": _match(_entries(request, actor, query), query)}
-    # Only if nothing else matches, so that the way to a page never waits for an engine.
-    if not context["matches"] and Permission.WORKFLOWS_READ in actor.permissions:
-        if cluster_id:
-            context |= search_view(actor, selectors.cluster(actor, cluster_id), query)
-        if not context["matches"]:
-            others = [it for it in selectors.cluster_names(actor) if it[0] != cluster_id]
-            context |= {"others": others[:_MAX_SEARCHED_VIEWS], "has_older": len(others) > _MAX_SEARCHED_VIEWS}
+    matches = _match(_entries(request, actor, query), query)
+    context: dict[str, object] = {"query": query, "matches": matches}
+    if query and Permission.WORKFLOWS_READ in actor.permissions:
+        others = sorted(selectors.cluster_names(actor), key=lambda it: it[0] != cluster_id)
+        # The way to a page never waits for an engine. Beside such a match, the browser also asks the open cluster.
+        if cluster_id and not (matches and "HX-Request" in request.headers):
+            found = search_view(actor, selectors.cluster(actor, cluster_id), query)
+            context |= found | {"matches": [*matches, *found["matches"]]}
+            others = [] if found["matches"] else [it for it in others if it[0] != cluster_id]
+        context |= {"others": others[:_MAX_SEARCHED_VIEWS], "has_older": len(others) > _MAX_SEARCHED_VIEWS}
     template = "console/parts/matches.html" if "HX-Request" in request.headers else "console/find.html"
     return render(request, template, context)
 
 
-def search_view(actor: Actor, detail: ClusterDetail, query: str) -> dict[str, object]:
+def search_view(actor: Actor, detail: ClusterDetail, query: str) -> dict[str, Any]:
     """Return the `matches` in a cluster's view, with a `reason` if it could not be searched."""
     entries: list[FinderEntry] = []
     try:
@@ -130,7 +133,13 @@ def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[Find
     for process in ask("processes")["items"]:
         url = _url("view_process", cluster_id, process["process_id"])
         yield FinderEntry(
-            process["name"], f"Process of {name}", url, process["process_id"], kind="process", id=process["process_id"]
+            process["name"],
+            f"Process of {name}",
+            url,
+            process["process_id"],
+            keywords=process["process_id"],
+            kind="process",
+            id=process["process_id"],
         )
     with suppress(NoView):  # its release has no monitors
         for monitor in ask("monitors")["items"]:

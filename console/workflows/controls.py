@@ -15,6 +15,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 from common.errors import ControlPlaneError, InvalidRequest
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.summaries import read_capacity
 from console.workflows.words import count_of
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
@@ -76,8 +77,15 @@ class LimitsForm(forms.Form):
 def limits(page: ViewPage) -> HttpResponse:
     """Show the limits, and what uses memory and disk."""
     answer = page.query("limits")
+    use = answer["use"]
+    disk = next((it for it in read_capacity(page)["gauges"] if it.name == "Disk"), None)
+    # In a local region, the engine counts the free space of the whole machine.
+    if disk and use.get("idempotency_key_room"):
+        share = min(max(disk.total - disk.used, 0) * 2**20 / max(use["disk_free_size"], 1), 1)
+        use["idempotency_key_room"] = round(use["idempotency_key_room"] * share)
     context = {
-        "use": answer["use"],
+        "use": use,
+        "disk": disk,
         "shortages": [_SHORTAGES.get(name, name) for name in answer["shortages"]],
         "limits": [(field, answer[field.name], answer["defaults"][field.name]) for field in LimitsForm()],
         "may_change": {Permission.WORKFLOWS_WRITE, Permission.CLUSTERS_DELETE} <= page.actor.permissions,

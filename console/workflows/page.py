@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 from urllib.parse import quote
 from uuid import UUID
 
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest, HttpResponse, HttpResponseRedirect
 from django.shortcuts import render
 from django.urls import reverse
 from django.utils.safestring import SafeString
@@ -24,7 +24,7 @@ from provisioning import selectors, workflows
 from provisioning.domain.releases import Feature, is_at_least, supports
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import Restarting, ViewTokens
-from provisioning.workflows.contract import ROUTES
+from provisioning.workflows.contract import ROUTES, members_of
 from provisioning.workflows.earlier_releases import can_use
 from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor
@@ -48,6 +48,25 @@ class ViewPage:
     def is_refresh(self) -> bool:
         """Whether an open page asks for its live parts."""
         return "HX-Request" in self.request.headers
+
+    @property
+    def is_in_dialog(self) -> bool:
+        """Whether another page shows this one in a dialog."""
+        return "In-Dialog" in self.request.headers
+
+    @property
+    def _saved_views_url(self) -> str:
+        match = self.request.resolver_match
+        name = str(match and match.url_name).removeprefix("view_")
+        if name in members_of("NewSavedView")["page"]["enum"] and Permission.VARIABLES_READ in self.actor.permissions:
+            return self.url("saved_views", page=name)
+        return self.url("task_views") if name == "tasks" else ""
+
+    @property
+    def _layout(self) -> str:
+        if self.is_in_dialog:
+            return "console/workflows/dialog.html"
+        return "console/workflows/refresh.html" if self.is_refresh else "console/frame.html"
 
     @property
     def shown_list(self) -> str:
@@ -121,7 +140,8 @@ class ViewPage:
             "has_suspensions": self.can_use(Feature.SUSPENSIONS),
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),
-            "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
+            "saved_views_url": self._saved_views_url,
+            "layout": self._layout,
             "live": SafeString(' hx-swap-oob="true"' if self.is_refresh else ""),
             "tells_errors_apart": self.tells_errors_apart,
             "has_resources": has_resources,
@@ -155,7 +175,7 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
             )
             actor.require(permission)
             try:
-                return view(page, **arguments)
+                return _keep_in_dialog(page, view(page, **arguments))
             except ControlPlaneError as error:
                 if page.shown_list:
                     return HttpResponse(status=HTTPStatus.NO_CONTENT)
@@ -167,6 +187,13 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
         return signed_in
 
     return decorate
+
+
+def _keep_in_dialog(page: ViewPage, response: HttpResponse) -> HttpResponse:
+    """A script that followed a redirect would use up the next page's messages."""
+    if page.is_in_dialog and isinstance(response, HttpResponseRedirect):
+        return HttpResponse(status=HTTPStatus.NO_CONTENT, headers={"Next-Page": response.url})
+    return response
 
 
 def read_key(text: str) -> int:

@@ -48,7 +48,7 @@ def summary(page: ViewPage) -> HttpResponse:
     answer = _ask(page, "overview")
     context: Json = {"overview": answer, "is_refused": bool(_explain_refusal(page, "overview"))}
     if answer:
-        context |= {"started": count_latest_starts(answer["by_minute"]), **_read_capacity(page)}
+        context |= {"started": count_latest_starts(answer["by_minute"]), **read_capacity(page)}
     return page.render("summary", context)
 
 
@@ -57,13 +57,14 @@ def summary(page: ViewPage) -> HttpResponse:
 def capacity(page: ViewPage) -> HttpResponse:
     """Render the gauges for memory and disk, and why a cluster that may sleep is awake."""
     row = page.cluster.row
-    context = {**_read_capacity(page), "refusal": _explain_refusal(page, "capacity")}
+    context = {**read_capacity(page), "refusal": _explain_refusal(page, "capacity")}
     if row.sleeps_when_unused and not context["refusal"]:
         context |= {"sleep": query_any_node(page.actor, row, "sleep"), "wakes_slowly": wakes_slowly(row)}
     return page.render("capacity", context)
 
 
-def _read_capacity(page: ViewPage) -> Json:
+def read_capacity(page: ViewPage) -> Json:
+    """Return the `gauges` for memory and disk, if a node answers."""
     if (use := _ask(page, "capacity")) is None:
         return {"gauges": [], "missing_cells": []}
     return {"gauges": _make_gauges(page, use), "missing_cells": use.get("missing_cells", [])}

@@ -5,7 +5,18 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import change_log, controls, counts, erasures, load, model_forms, overview, summaries, uploads
+from console.workflows import (
+    change_log,
+    controls,
+    counts,
+    erasures,
+    load,
+    model_forms,
+    overview,
+    saved_views,
+    summaries,
+    uploads,
+)
 from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, source_rewinds, sources
 from console.workflows.manual_actions import publishing, sample_shop, starts, timer_releases, waiting_steps
@@ -36,6 +47,8 @@ urlpatterns = [
     path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/delete", alerts.webhook_delete, name="view_webhook_delete"),
     path(f"{_VIEW}/alerts/deliveries/<int:delivery_id>/replay", alerts.replay, name="view_delivery_replay"),
     path(f"{_VIEW}/tasks", task_lists.task_list, name="view_tasks"),
+    path(f"{_VIEW}/saved-views", saved_views.team_views, name="view_saved_views"),
+    path(f"{_VIEW}/task-views", saved_views.task_views, name="view_task_views"),
     path(f"{_VIEW}/task-mails", task_lists.task_mails, name="view_task_mails"),
     path(f"{_VIEW}/task-changes", bulk_changes.task_bulk_change, name="view_task_bulk_change"),
     path(f"{_VIEW}/tasks/next", next_task.task_next, name="view_task_next"),

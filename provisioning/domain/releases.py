@@ -55,6 +55,7 @@ class Feature(Enum):
     JOB_LIMITS = auto()
     TASK_QUEUES = auto()  # tasks have comments and drafts, can be postponed, and can be searched by their columns
     TASK_SEARCH = auto()  # task lists have filters and columns, and a counter announces new work
+    CALENDAR_MONTHS = auto()  # it reports a process's performance for a month
     PERFORMANCE = auto()  # it sums up durations, and sorts and filters instances by them
     VARIABLE_SEARCH = auto()  # an instance's variables can be searched by name
     FORM_RULES = auto()  # it checks a submission against its form's rules
@@ -166,6 +167,7 @@ TABLE = (
             Feature.EMPTY_CELL_CONTINUATION,
             Feature.KEPT_EVALUATIONS,
             Feature.TASK_QUEUES,
+            Feature.CALENDAR_MONTHS,
             Feature.LIVE_REVOCATION,
             Feature.REPLICA_REBUILD,
             Feature.SUSPENSIONS,

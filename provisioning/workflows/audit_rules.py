@@ -113,6 +113,10 @@ RULES = {
     "save_task_draft": Rule("cluster.task_draft_saved", "Saved a task’s entries", once_within=timedelta(hours=1)),
     "delete_task_draft": Rule("cluster.task_draft_deleted", "Discarded a task’s entries"),
     "complete_task": Rule("cluster.task_completed", "Completed a task"),
+    "save_view": Rule("cluster.list_saved", "Saved a view of a list"),
+    "delete_saved_view": Rule("cluster.saved_list_deleted", "Deleted a saved view"),
+    "save_task_view": Rule("cluster.task_list_saved", "Saved a view of their tasks"),
+    "delete_task_view": Rule("cluster.saved_task_list_deleted", "Deleted a saved view of their tasks"),
     "choose_task_columns": Rule(
         "cluster.task_columns_chosen", "Chose the columns of their task lists", once_within=timedelta(hours=1)
     ),

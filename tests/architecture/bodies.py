@@ -85,6 +85,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>/comments"): {"id": "1", "text": "Checked"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>/comment-deletion"): {"id": "1"},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>/draft"): {"form_data": "{}"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/saved-views"): {"page": "jobs", "name": "All"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/task-views"): {"name": "All"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/task-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},

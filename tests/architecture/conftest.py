@@ -41,7 +41,7 @@ VIEW_IDS |= {"alert_id": "1", "monitor_id": "orders", "wait_key": "1", "verb": "
 VIEW_IDS |= {"decision_key": "1", "result_key": "1"}
 VIEW_IDS |= {"export_id": f"ex_{1:016}", "source_id": f"so_{1:016}", "secret_name": "KEY"}
 VIEW_IDS |= {"sender_key_id": f"sk_{1:016}"}
-VIEW_IDS |= {"task_key": "1", "draft_id": "order", "change_id": "1"}
+VIEW_IDS |= {"task_key": "1", "view_key": "1", "draft_id": "order", "change_id": "1"}
 
 
 @dataclass(frozen=True)

@@ -46,7 +46,7 @@ def test_each_page_marks_its_place_in_every_row(browser, alice, orders):
 def test_every_page_of_the_view_has_a_tab():
     starts = tuple(start for tab in CLUSTER_TABS for it in tab.pages for start in (it.url_name, *it.also))
     without_tab = ("view_count_", "view_download", "view_find", "view_matches", "view_overview")
-    without_tab += ("view_summary", "view_capacity")
+    without_tab += ("view_summary", "view_capacity", "view_saved_views")
     names = [it.name for it in urlpatterns if it.name.startswith("view_")]
     assert [name for name in names if not name.startswith(starts + without_tab)] == []
 

@@ -32,6 +32,7 @@ def work_on_task(view, customer, cluster_id, shop, text):
     assert view.submit(f"{task}/change", assignee=customer.api("GET", "/me")["label"])
     view.expect(200, "POST", f"{task}/claim")
     _comment_and_postpone(view, customer, pages, task, text)
+    _save_views(view, customer, pages, text)
     _search_and_subscribe(view, customer, pages, text)
     view.expect(200, "POST", f"{task}/completion", {"variables": {text: text}})
     wait_for(lambda: text in customer.page(f"{pages}tasks?list=done") or None, seconds=60, what="The task's end")
@@ -53,6 +54,14 @@ def _comment_and_postpone(view, customer, pages, task, text):
     assert customer.post_form(f"{pages}task-changes", task=choice, change="postpone", until="2999-01-01", comment=text)
     view.expect(200, "POST", "task-changes", {"tasks": [{"key": key}], "follow_up_at": None, "comment": text})
     assert customer.post_form(f"{pages}tasks/next?search={quote(text)}")
+
+
+def _save_views(view, customer, pages, text):
+    for path, place in (("task-views", {}), ("saved-views", {"page": "jobs"})):
+        assert text in customer.press(f"{pages}{path}?page=jobs", name=text[:60], query=f"search={text}")
+        key = view.expect(200, "POST", path, place | {"name": text[:60], "query": text}).json()["key"]
+        assert text in view.expect(200, "GET", path).text
+        view.expect(204, "DELETE", f"{path}/{key}")
 
 
 def _search_and_subscribe(view, customer, pages, text):

@@ -15,6 +15,7 @@ from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.editor_steps import EditorSteps
 from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form, skip_broken_form
+from tests.e2e.list_steps import name_new_process, stay_in_a_saved_view
 from tests.e2e.locale_steps import change_many_amounts, fill_in_by_locale
 from tests.e2e.migration_steps import map_renew_and_migrate
 from tests.e2e.page_checks import PageChecker
@@ -158,3 +159,13 @@ def test_the_editor_keeps_the_dialect_and_the_settings_of_other_products(ada, cl
         steps.keep_dialect(product)
     steps.keep_dialect_without_settings()
     steps.refuse_to_lose_a_setting()
+
+
+def test_an_action_leaves_the_reader_in_their_saved_view(ada, cluster_id, checker):
+    stay_in_a_saved_view(FormUser(ada, cluster_id), checker)
+
+
+def test_a_new_process_gets_an_unused_id_from_its_name(ada, cluster_id):
+    first, second = (name_new_process(FormUser(ada, cluster_id), "Späte Rückgabe") for _ in range(2))
+    assert 'process id="spate_ruckgabe"' in first
+    assert 'process id="spate_ruckgabe_' in second

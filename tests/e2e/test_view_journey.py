@@ -124,7 +124,7 @@ def select_rows(ada, checker, cluster):
     page.get_by_role("checkbox").first.check()
     checker.check()
     page.get_by_role("button", name="Retry").click()
-    expect(page.get_by_role("heading", level=1)).to_have_text("Retry 1 instance")
+    expect(page.get_by_role("dialog", name="Retry 1 instance")).to_be_visible()
     ada.open(cluster)
 
 

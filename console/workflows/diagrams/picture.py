@@ -102,7 +102,7 @@ def draw_picture(
             part.style = "later"
         box = shape["box"]
         if times and shape["id"] in times:
-            _add_time(part, shape, times[shape["id"]], boundary_events)
+            _add_time(part, shape, times[shape["id"]], boundary_events, labels)
         _add_marks(part, [shape["id"], *shape["hidden_ids"]], (box["x"] + box["width"], box["y"]), marks, links)
         (areas if is_area(shape) else steps).append(part)
     for edge in sorted(diagram["edges"], key=lambda edge: edge["id"] in taken):
@@ -127,7 +127,9 @@ def _add_marks(
         part.sign = TextLine(*at, sign) if sign else None
 
 
-def _add_time(part: PicturePart, shape: Json, time: StepTime, boundary_events: list[Rectangle]) -> None:
+def _add_time(
+    part: PicturePart, shape: Json, time: StepTime, boundary_events: list[Rectangle], labels: LabelLayout
+) -> None:
     part.style = f"{part.style} shade-{time.shade}".strip()
     if not time.text:
         return
@@ -136,8 +138,13 @@ def _add_time(part: PicturePart, shape: Json, time: StepTime, boundary_events: l
     x = box["x"] + (box["width"] - part.time_width) // 2
     y = box["y"] + box["height"]
     if shape["kind"].endswith(("Event", "Gateway")):
-        # Its name stands right below it.
-        y -= 3
+        # Its symbol fills it. Above it may be its tokens or its activity, and below it is usually its name.
+        above = [] if part.count or shape["kind"] == "boundaryEvent" else [box["y"] - 10]
+        below_name = round(max([y, *(it.bounds.bottom for it in part.lines)])) + 9
+        free = (
+            it for it in (*above, y + 9) if not labels.covers_name(Rectangle(x, it - 7, x + part.time_width, it + 8))
+        )
+        y = next(free, below_name)
     elif any(map(Rectangle(x, y - 7, x + part.time_width, y + 8).overlaps, boundary_events)):
         # Boundary events are drawn over their activity, so the label moves into its upper right corner.
         x = box["x"] + box["width"] - part.time_width - 4

@@ -43,7 +43,6 @@ _LABELS = {
     "job_type": "With a job of the type “{}”",
     "timer": "Waits for the timer {}",
     "root": "Instance {} and those it calls",
-    "business_key": "The business key is “{}”",
     "message": "An incident’s message contains “{}”",
     "longer_than": "Running for longer than {}",
     "shorter_than": "Running for less than {}",
@@ -52,6 +51,8 @@ _RANGE = {"started_after": "Started from {}", "started_before": "Started before 
 # For a running instance, each limit of its duration is one of its start.
 _DURATIONS = {"longer_than": "started_before", "shorter_than": "started_after"}
 _SORTS = {"": "Newest first", "longest": "Longest first", "shortest": "Shortest first"}
+_MAX_BUSINESS_KEYS = 100
+_LISTED_KEY = re.compile(r'\s*"([^"]+)"\s*(?:[,;]|$)|([^,;\t\r\n]+)')
 _LISTS = ("variable", "key", "incident")
 # The states that the view takes as `waits_for`.
 _AWAITED = {"retrying": "retry", "suspended": "resumption"}
@@ -104,6 +105,13 @@ class InstanceFilterForm(forms.Form):
                 self.cleaned_data[name] = write_duration(duration)
 
     @property
+    def business_keys(self) -> list[str]:
+        """The keys of a pasted list. Quotes keep a key with a comma together."""
+        text = self.query.get("business_key", "")
+        keys = dict.fromkeys((quoted or plain).strip() for quoted, plain in _LISTED_KEY.findall(text))
+        return [it for it in keys if it] or ([text] if text else [])
+
+    @property
     def has_durations(self) -> bool:
         """Whether a duration was typed, even a wrong one."""
         return any(map(self.data.get, _DURATIONS))
@@ -134,6 +142,8 @@ class InstanceFilterForm(forms.Form):
                 return f"The filter “{name}” is given more than once."
             if not self._allows_empty and not all(value.strip() for value in values):
                 return f"The filter “{name}” is empty. Give it a value, or leave it out."
+        if len(self.business_keys) > _MAX_BUSINESS_KEYS:
+            return f"Search for at most {_MAX_BUSINESS_KEYS} business keys at once."
         for condition in self.variables:
             if problem := describe_misread_fraction(re.split("[<>=]", condition)[-1]):
                 return problem
@@ -155,6 +165,11 @@ class InstanceFilterForm(forms.Form):
         """Return the filter as the view takes it."""
         wanted = self.query
         wanted.pop("sort", None)
+        if len(keys := self.business_keys) > 1:
+            # The whole text may be one key, such as "Smith, Ann".
+            wanted["business_keys"] = [*keys, wanted.pop("business_key")]
+        elif keys:
+            wanted["business_key"] = keys[0]
         limits = []
         for name, duration in self._durations.items():
             del wanted[name]
@@ -182,6 +197,8 @@ class InstanceFilterForm(forms.Form):
         wanted = self.query | names
         conditions = [_STATES[wanted["state"]]]
         conditions += [text.format(wanted[name]) for name, text in _LABELS.items() if name in wanted]
+        if keys := self.business_keys:
+            conditions.append(f"The business key is “{'” or “'.join(keys)}”")
         rows = {"key": "selected instance", "incident": "selected incident"}
         conditions += [count_of(len(wanted[name]), noun) for name, noun in rows.items() if name in wanted]
         conditions += [_PERIODS[wanted["started"]][0]] if "started" in wanted else []

@@ -12,6 +12,7 @@ from common.errors import NotFound
 from console.context import reader_zone
 from console.csp import allow_connection
 from console.workflows.diagrams.picture import draw_picture
+from console.workflows.diagrams.subprocesses import read_diagram
 from console.workflows.instances.business_keys import (
     find_other_spelling,
     list_names,
@@ -52,14 +53,15 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     shown = page.query("processes", process_id, version=version)
     query = page.request.GET.copy()
     query["process"], query["definition"] = process_id, shown["definition_key"]
-    form = InstanceFilterForm(query, ("version", "cursor", "column"), zone=reader_zone(page.request))
+    form = InstanceFilterForm(query, ("version", "cursor", "column", "subprocess"), zone=reader_zone(page.request))
     kept = {name: value for name, value in form.query.items() if name in _KEPT_FILTERS}
     kept["column"] = query.getlist("column")
+    kept["subprocess"] = query.get("subprocess")
 
     def link(element_id: str) -> str:
         return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
 
-    diagram = page.query_part("definitions", shown["definition_key"], "diagram")
+    diagram = read_diagram(page, shown["definition_key"])
     context = {
         "process": shown,
         "diagram": diagram,
@@ -105,11 +107,11 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
 
     def link(element_id: str) -> str:
         if "step_count" in shown:
-            return page.url("instance", key, element=element_id)
+            return page.url("instance", key, element=element_id, subprocess=query.get("subprocess"))
         return f"#step-{quote(element_id)}" if element_id in listed else ""
 
     path, chosen = step or shown, step["element_id"] if step else ""
-    diagram = page.query_part("definitions", path["definition_key"], "diagram")
+    diagram = read_diagram(page, path["definition_key"])
     later = {it: link(it) for it in shown["elements"] if it not in path["elements"]}
     endpoint = endpoint_of(page) if variables else ""
     context = {

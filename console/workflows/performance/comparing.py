@@ -18,7 +18,9 @@ def list_versions(answer: Json) -> list[Json]:
     versions: list[Json] = answer["versions"]
     for version, earlier in pairwise(versions):
         version["earlier"] = earlier["version"]
-        version["change"] = judge_change(earlier, version, summaries=(earlier, version))
+        version["change"] = judge_change(
+            earlier, version, summaries=(earlier, version), is_over=answer.get("is_over", False)
+        )
     return versions
 
 
@@ -30,14 +32,17 @@ def compare_versions(answer: Json) -> list[Json]:
     names = {it["element_id"]: it["name"] for it in (*list_steps(compared), *list_steps(answer))}
     rows += [{"name": name, "before": before.get(it, {}), "after": after.get(it, {})} for it, name in names.items()]
     for row in rows:
-        row["change"] = judge_change(row["before"], row["after"], summaries=(compared["summary"], answer["summary"]))
+        summaries = compared["summary"], answer["summary"]
+        row["change"] = judge_change(
+            row["before"], row["after"], summaries=summaries, is_over=answer.get("is_over", False)
+        )
     return rows
 
 
-def judge_change(before: Json, after: Json, *, summaries: Sequence[Json]) -> str:
+def judge_change(before: Json, after: Json, *, summaries: Sequence[Json], is_over: bool = False) -> str:
     """Return how the median has changed, as far as that holds however the running instances end."""
     present = describe_change(before.get("median_ms"), after.get("median_ms"))
-    if present and any(map(_is_slow_tail, summaries)):
+    if present and any(_is_slow_tail(it) or (is_over and _is_quick_head(it)) for it in summaries):
         return "Choose a longer period to tell"
     if not present or not any(it["running_count"] for it in summaries):
         return present
@@ -59,6 +64,13 @@ def judge_change(before: Json, after: Json, *, summaries: Sequence[Json]) -> str
 def _is_slow_tail(summary: Json) -> bool:
     """Return whether a version has run out during the period, so that its quick instances had ended before it."""
     return bool(summary["completed_count"] + summary["canceled_count"] > _MAX_ENDS_PER_START * summary["started_count"])
+
+
+def _is_quick_head(summary: Json) -> bool:
+    """Return whether a version's slow instances have ended only after a period that is over."""
+    return bool(
+        summary["started_count"] > _MAX_ENDS_PER_START * (summary["completed_count"] + summary["canceled_count"])
+    )
 
 
 def describe_change(before: int | None, after: int | None) -> str:

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
+
 from django import forms
 from django.http import HttpResponse
 from django.shortcuts import redirect
+from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError
 from console.context import reader_zone
 from console.views.common import status_of
+from console.workflows.diagrams.subprocesses import read_diagram
 from console.workflows.durations import UNITS, DurationField, write_duration
 from console.workflows.instances.business_keys import list_names
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.performance import comparing, figures
+from provisioning.domain.releases import Feature
 from provisioning.workflows.contract import max_length
 from provisioning.workflows.performance import TABLES, download_performance
 from tenants.roles import Permission
@@ -62,14 +67,16 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
     wanted = _read_query(page)
     answer = page.query("processes", process_id, "performance", **wanted)
     # A new process would be a single column of the default period.
-    for shorter in () if "period" in wanted else ("24h", "1h"):
+    for shorter in () if wanted.keys() & {"period", "month"} else ("24h", "1h"):
         if figures.is_all_recent(answer):
             closer = page.query("processes", process_id, "performance", **wanted | {"period": shorter})
             if figures.count_events(closer) >= figures.count_events(answer):
                 answer = closer
                 wanted["period"] = shorter
     figures.cap_percentiles(answer)
-    diagram = page.query_part("definitions", answer["definition_key"], "diagram")
+    months = _list_months()
+    answer["is_over"] = wanted.get("month", max(months)) < max(months)
+    diagram = read_diagram(page, answer["definition_key"])
     of_process = {"process": process_id, "definition": wanted.get("version") and answer["definition_key"]}
     steps = figures.list_steps(answer)
     for step in steps:
@@ -80,7 +87,10 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
         "summary": answer["summary"],
         "is_jammed": figures.is_jammed(answer["summary"]),
         "periods": _PERIODS,
-        "period": wanted.get("period", "7d"),
+        "period": wanted.get("month") or wanted.get("period", "7d"),
+        "months": months,
+        "is_month": "month" in wanted,
+        "has_months": page.can_use(Feature.CALENDAR_MONTHS),
         "target": target_ms and write_duration(target_ms),
         "charts": figures.plot_slots(answer, reader_zone(page.request)),
         "diagram": diagram,
@@ -123,5 +133,20 @@ def performance_settings(page: ViewPage, process_id: str) -> HttpResponse:
     return page.render("performance/settings", context, status_of(form))
 
 
+def _list_months() -> dict[str, str]:
+    months = {}
+    day = timezone.now().date()
+    for _ in range(12):
+        months[f"{day:%Y-%m}"] = f"{day:%B %Y}"
+        day = day.replace(day=1) - timedelta(days=1)
+    return months
+
+
 def _read_query(page: ViewPage) -> Json:
-    return {name: value for name in ("period", "version", "compare") if (value := page.request.GET.get(name))}
+    """In the page's own links, a month is one more period."""
+    wanted = {
+        name: value for name in ("period", "month", "version", "compare") if (value := page.request.GET.get(name))
+    }
+    if "-" in wanted.get("period", ""):
+        wanted["month"] = wanted.pop("period")
+    return wanted

@@ -57,7 +57,7 @@ def repair(page: ViewPage, key: int) -> HttpResponse:
         "state": state,
         "found": page.query("repairs", key, "instances", state=state, cursor=query.get("cursor")),
     }
-    return page.render("repair", context)
+    return page.render("parts/repair_outcome" if page.is_in_dialog else "repair", context)
 
 
 @require_POST

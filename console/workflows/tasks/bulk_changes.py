@@ -67,7 +67,7 @@ def task_bulk_change(page: ViewPage) -> HttpResponse:
         messages.success(page.request, outcome)
         return redirect(back_url)
     context["tasks"] = [it | {"problem": problems[it["key"]]} for it in tasks if it["key"] in problems]
-    context["problem"] = f"{outcome} Check the following {len(problems)}."
+    context["problem"] = f"{outcome} The rest is listed below, with the reasons."
     return page.render("tasks/unchanged", context | describe_form(page), HTTPStatus.CONFLICT)
 
 

@@ -23,10 +23,15 @@ class Diagram(TypedDict):
     edges: list[Opaque]
 
 
-def draw(xml: bytes, process_id: str) -> Diagram:
-    """Return a process's diagram. Raises `Refused` if it is too large."""
+def draw(xml: bytes, process_id: str, subprocess_id: str = "") -> Diagram:
+    """Return the diagram of a process, or of what one of its subprocesses contains. Raises `Refused`."""
     root = document.parse_xml(xml)
     process = next(it for it in document.children(root, "process") if document.attribute(it, "id") == process_id)
+    if subprocess_id:
+        found = [it for it in document.descendants(process, *SCOPES) if document.attribute(it, "id") == subprocess_id]
+        if not found or not list_nodes(found[0]):
+            raise Refused("This version has no such subprocess with steps.", HTTPStatus.NOT_FOUND, "NOT_FOUND")
+        process = found[0]
     scopes = (process, *document.descendants(process, *SCOPES))
     flows = document.descendants(process, "sequenceFlow", "association")
     _check_size(sum(len(list_nodes(scope)) for scope in scopes) + len(list(flows)))

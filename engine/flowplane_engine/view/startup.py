@@ -51,6 +51,7 @@ REPLICATED_TABLES: Final = (
     Table("maskings", 100),
     Table("first_attempts", 100),
     Table("task_counters", 4),
+    Table("saved_views", 50, is_copied=True),
     Table("task_notes", 16, is_copied=True),
     Table("repair_items", 2000),
     Table("repair_shares", 1),

@@ -91,6 +91,7 @@ def test_the_next_holder_sees_no_done_task(alice, api, directory, old, tasks, ta
     change_role(actor=alice.actor, membership_id=member(old).pk, role="task_worker")
     assert tasks_of(old, "done") == set()
     assert api(person(old)).get(f"{tasks}/{key}").status_code == 404
+    assert api(person(old)).get(f"{tasks}/{key}/form").status_code == 404
 
 
 def test_admins_are_told_what_a_leaver_has_left(alice, api, browser, old, leaver):

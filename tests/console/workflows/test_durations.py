@@ -56,6 +56,14 @@ def test_the_slow_tail_of_a_replaced_version_gives_no_verdict():
     assert judge_change(median(600, 600, 600), median(6, 6, 6), summaries=summaries) == "Choose a longer period to tell"
 
 
+def test_the_quick_instances_at_the_end_of_a_month_give_no_verdict():
+    summaries = [STEADY, STEADY | {"started_count": 2 * STEADY["started_count"]}]
+
+    verdict = judge_change(median(600, 600, 600), median(6, 6, 6), summaries=summaries, is_over=True)
+
+    assert verdict == "Choose a longer period to tell"
+
+
 def test_rounding_does_not_put_the_median_above_the_slowest_instance():
     summary = {"median_ms": 609_000, "p95_ms": 900_000}
 

@@ -89,3 +89,10 @@ def test_a_boundary_event_does_not_cover_the_time_of_its_task():
     (task,) = (it for it in picture.parts if it.time)
     assert 0 < task.time.y + 8 < min(62, *(it.bounds.top for it in task.lines))
     assert 0 < task.time.x < task.time.x + task.time_width < 100
+
+
+@pytest.mark.parametrize(("element_id", "top", "bottom"), [("late", 62, 98), ("end", 22, 58)])
+def test_a_time_leaves_an_events_symbol_free(element_id, top, bottom):
+    picture = draw_picture(make_diagram("Pay"), times={element_id: StepTime("12× 1 min", 1)})
+    (time,) = (it.time for it in picture.parts if it.time)
+    assert time.y + 8 <= top or time.y - 7 >= bottom

@@ -321,6 +321,25 @@ def test_the_finder_has_a_process_for_those_who_may_see_it(user, browser, acorn,
         assert "The processes of orders were not searched. Flowplane cannot" in user.get(f"{view}/{path}", query).text
 
 
+def test_the_finder_offers_a_process_beside_a_cluster_of_that_name(user, view, view_engine):
+    view_engine.deploy("order")
+    assert f"{view}/matches?q=order" in user.get(f"{view}/find?q=order", headers={"HX-Request": "true"}).text
+    assert f'href="{view}/processes/order"' in user.get(f"{view}/find?q=order").text
+
+
+@pytest.mark.parametrize(("typed", "expected"), [("P-31, P-32;", {0, 1}), ('"P-31, P-33"', {2})])
+def test_a_pasted_list_of_business_keys_finds_each(user, view, view_engine, process, typed, expected):
+    view_engine.request("PUT", f"/view/v1/processes/{process}/business-key", json={"variable": "order"})
+    keys = [view_engine.start(process, order=it) for it in ("P-31", "P-32", "P-31, P-33")]
+    text = user.get(f"{view}/instances", {"process": process, "business_key": typed}).text
+    assert {number for number, key in enumerate(keys) if key in text} == expected
+
+
+def test_the_limits_show_the_disk_as_the_overview_does(user, view):
+    (total,) = re.findall(r"disk uses .* (of .*)\.", user.get(f"{view}/limits").text)
+    assert total in user.get(f"{view}/capacity").text
+
+
 def test_the_finder_asks_each_clusters_view_from_the_organizations_pages(
     user, browser, acorn, charlie, view, view_engine, process
 ):

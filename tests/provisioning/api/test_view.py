@@ -106,8 +106,11 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])
     wait_until(lambda: read(client, f"{view}/monitors/orders/comparison")["result"])
     needs = {"value-matches": {"value": "o-1"}, "key-samples": {"processes": process, "variable_key": "order"}}
+    client.post(f"{view}/saved-views", {"page": "jobs", "name": "All"}, format="json")
+    client.post(f"{view}/task-views", {"name": "All"}, format="json")
     needs["tasks"] = {"column": "1"}
     samples = {"cursor": "1_1", "variable": "order", "element_id": "work", "element_key": int(key) + 1}
+    samples["month"] = "2999-01"
     document = SchemaGenerator().get_schema(public=True)
     served = {
         f"{method.upper()} {re.sub('{.*?}', '{}', path.removeprefix(DOCUMENTED))}": (path, operation)
@@ -131,6 +134,9 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
             sample = samples.get(parameter["name"], kind.get("items", kind).get("enum", ["1"])[0])
             value = "2999-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
             address = f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}"
+            if parameter["name"] == "subprocess":
+                assert "no such subprocess" in client.get(address, {"subprocess": value}).text
+                continue
             filtered = read(client, address, **{parameter["name"]: value} | needed)
             if parameter["name"].endswith("_after"):
                 assert filtered["items"] == [], path

@@ -56,10 +56,30 @@ window.editorLibraries = (() => {
     }
   };
 
-  const bpmn = async (text, onChange, { layout }) => {
+  // Other models link to an ID, so only a new model's first name changes it.
+  const isNew = (draft) => !draft.id && !draft.version;
+  const toId = (name) => name.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase().replaceAll("ß", "ss")
+    .replace(/^[^a-z]+/, "").match(/[a-z0-9]+/g)?.join("_");
+
+  // An ID keeps its random end unless it is known to be free, or the model would become another one's next version.
+  const makeIdChooser = async (draft, isInFile) => {
+    if (!isNew(draft)) return (id) => id;
+    const address = document.getElementById("editor-link").dataset.choices;
+    const known = await fetch(address, { signal: AbortSignal.timeout(10_000) }).then((it) => it.json()).catch(() => null);
+    return (id, name) => {
+      const wanted = id === draft.name && name && toId(name);
+      if (!wanted || wanted === id) return id;
+      const isFree = known?.items.length < 1000 && known.items.every((it) => it.id !== wanted) && !isInFile(wanted);
+      return isFree ? wanted : id.replace("process", wanted);
+    };
+  };
+
+  const bpmn = async (text, onChange, draft) => {
+    const { layout } = draft;
     const dialect = readDialect(text);
     const scripts = document.querySelector("meta[name=bpmn-libraries]").dataset;
     await Promise.all([loadScript(dialect.product ? scripts.camunda7 : scripts.camunda8), document.fonts.ready]);
+    const chooseId = await makeIdChooser(draft, (id) => modeler.get("moddle").ids.assigned(id));
     const modeler = new BpmnModeler({
       container,
       propertiesPanel: { parent: "#editor-properties" },
@@ -76,6 +96,12 @@ window.editorLibraries = (() => {
     fit(canvas);
     modeler.on("commandStack.changed", onChange);
     connectLinks(modeler, Boolean(dialect.product));
+    const deriveId = () => {
+      const root = canvas.getRootElement();
+      const id = chooseId(root.id, root.businessObject.name);
+      if (id !== root.id) modeler.get("modeling").updateProperties(root, { id });
+    };
+    document.getElementById("editor-properties").addEventListener("focusout", () => setTimeout(deriveId));
     return {
       warnings,
       write,
@@ -95,6 +121,7 @@ window.editorLibraries = (() => {
         const [process, other] = modeler.getDefinitions().rootElements.filter((it) => it.isExecutable);
         if (!process || other || (process.name && process.name !== before)) return;
         modeler.get("modeling").updateModdleProperties(canvas.getRootElement(), process, { name });
+        deriveId();
       },
     };
   };
@@ -176,15 +203,14 @@ window.editorLibraries = (() => {
     editor.on("commandStack.changed", onChange);
     const write = async () => `${JSON.stringify(editor.saveSchema(), null, 2)}\n`;
     connectFormPreview(write);
-    const isNew = !draft.id && !draft.version;
+    const isUnnamed = isNew(draft);
     return {
       warnings,
       write,
-      // A form has only its ID. Processes link to that, so only a new form's first name changes it.
+      // A form has only its ID.
       rename(before, name) {
-        const root = isNew && editor.get("formFieldRegistry").get(draft.name);
-        const words = name.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase().match(/[a-z][a-z0-9]*/g);
-        if (root && words) editor.get("modeling").editFormField(root, "id", root.id.replace("form", words.join("_")));
+        const root = isUnnamed && editor.get("formFieldRegistry").get(draft.name);
+        if (root && toId(name)) editor.get("modeling").editFormField(root, "id", root.id.replace("form", toId(name)));
       },
       commands: () => editor.get("commandStack"),
       openLabel: () => null,

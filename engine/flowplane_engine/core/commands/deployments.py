@@ -139,6 +139,9 @@ class Deployments:
         if any(isinstance(model, Process) and model.has_job_priorities for model in models):
             needed = FLOW_CONTROL_FORMAT
             feature = "Job priorities"
+        if any(not isinstance(model, Form) and model.has_marked_names for model in models):
+            needed = OUTAGES_FORMAT
+            feature = "Names with combining marks"
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 

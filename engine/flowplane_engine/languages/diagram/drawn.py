@@ -17,10 +17,12 @@ _MAX_POINTS: Final = 50
 
 
 def read_layout(root: XmlElement, process: XmlElement) -> Diagram | None:
-    """Return the first drawing that has all of the process's elements and flows, or None."""
+    """Return the first drawing that has all elements and flows of a process, or a subprocess's own, or None."""
     by_id = {document.attribute(xml, "id"): xml for xml in root.iter(f"{document.BPMN}*") if xml.get("id")}
     nodes = {document.attribute(xml, "id") for xml in list_nodes(process)}
     for plane in root.iter(f"{_DI}BPMNPlane"):
+        if document.kind(process) in SCOPES and document.reference(plane, "bpmnElement") != process.get("id"):
+            continue
         if nodes <= {document.reference(drawn, "bpmnElement") for drawn in plane.iterchildren(f"{_DI}BPMNShape")}:
             return _read_plane(plane, process, by_id)
     return None
@@ -35,6 +37,7 @@ def _read_plane(plane: XmlElement, process: XmlElement, by_id: dict[str, XmlElem
         if document.kind(xml := by_id[element_id]) in SCOPES
         and document.flag(drawn, "isExpanded", any(document.attribute(it, "id") in drawings for it in list_nodes(xml)))
     }
+    expanded |= {document.attribute(it, "id") for it in (process, *process.iterancestors())}
 
     def is_visible(xml: XmlElement) -> bool:
         scopes = xml.iterancestors(*(document.BPMN + kind for kind in SCOPES))

@@ -28,6 +28,7 @@ from flowplane_engine.languages.dmn.model import (
 )
 from flowplane_engine.languages.feel import Expression, UnaryTests
 from flowplane_engine.languages.feel.plain_cells import PLAIN_RESULT, PLAIN_TEST
+from flowplane_engine.languages.feel.tokens import has_marked_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -276,6 +277,7 @@ class LogicReader:
             self.report(f"has {purpose} that cannot be read: {cell.error}")
         elif cell.is_recent:
             self.file.recent_feature = RECENT_FEEL
+        self.file.has_marked_names |= has_marked_name(cell.text)
 
     def _read_text(self, element: XmlElement, purpose: str) -> str:
         # A search among the children takes longer than all else that a cell needs.

@@ -192,6 +192,7 @@ class DecisionFile:
     decisions: list[Decision] = field(default_factory=list)
     # What releases before 1.7.0 cannot read in a new file, as a plural, or "".
     recent_feature: str = ""
+    has_marked_names: bool = False
     warnings: list[ModelWarning] = field(default_factory=list)
     key: int = 0
     version: int = 0

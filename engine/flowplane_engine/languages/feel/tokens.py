@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from typing import NamedTuple
 
 from flowplane_engine.languages.feel.errors import FeelSyntaxError
@@ -16,13 +17,16 @@ NAME, KEYWORD, NUMBER, STRING, SIGN, END = "name", "keyword", "number", "string"
 
 # Names may hold symbols and emojis besides letters, and several words: `Monthly Salary` is one name.
 _SYMBOLS = "$\u2190-\u2bff\U0001f000-\U0001faff"
+# It stands for all combining marks, such as accents and the vowels of Hindi, for which `re` has no class.
+_MARK = "\u0301"
+_PART = rf"[\w{_SYMBOLS}{_MARK}]"
 _INVISIBLE = "\u200b\u2060\ufeff"  # copied text often holds some
-_NO_KEYWORD = rf"(?!(?:{'|'.join(KEYWORDS)}|instance\s+of)\b(?!\$))"
+_NO_KEYWORD = rf"(?!(?:{'|'.join(KEYWORDS)}|instance\s+of)\b(?![${_MARK}]))"
 _TOKEN_PATTERN = re.compile(
     rf"""
       (?P<name>
           (?:date\s+and\s+time | years\s+and\s+months\s+duration | get\s+or\s+else)(?=\s*\()
-        | (?!\$\{{){_NO_KEYWORD}(?:[^\W\d]|[{_SYMBOLS}])[\w{_SYMBOLS}]*(?:\s+{_NO_KEYWORD}[\w{_SYMBOLS}]+)*
+        | (?!\$\{{){_NO_KEYWORD}(?:[^\W\d]|[{_SYMBOLS}]){_PART}*(?:\s+{_NO_KEYWORD}{_PART}+)*
         | \?
       )
     | (?P<quoted>`[^`]+`)
@@ -56,11 +60,11 @@ def read_tokens(text: str) -> list[Token]:
         FeelSyntaxError: A string or a comment does not end.
     """
     tokens = []
-    for match in _TOKEN_PATTERN.finditer(text):
+    for match in _TOKEN_PATTERN.finditer(text if text.isascii() else _mask_marks(text)):
         kind = match.lastgroup or ""
         if kind in ("comment", "space"):
             continue
-        word = match[0]
+        word = text[match.start() : match.end()]
         if kind == "name":
             if not word.isalnum():
                 word = " ".join(word.split())
@@ -75,6 +79,17 @@ def read_tokens(text: str) -> list[Token]:
         tokens.append(Token(kind, word, match.start(), match.end()))
     tokens.append(Token(END, "", len(text), len(text)))
     return tokens
+
+
+def has_marked_name(text: str) -> bool:
+    """Return whether a name outside of backticks has a combining mark, which releases before 1.9.0 cannot read."""
+    if text.isascii():
+        return False
+    return any(it.lastgroup == NAME and _MARK in it[0] for it in _TOKEN_PATTERN.finditer(_mask_marks(text)))
+
+
+def _mask_marks(text: str) -> str:
+    return text.translate({ord(it): _MARK for it in set(text) if unicodedata.category(it).startswith("M")})
 
 
 def unquote(text: str) -> str:

@@ -17,7 +17,7 @@ from flowplane_engine.view.performance.schemas import SlowInstance
 if TYPE_CHECKING:
     import sqlite3
 
-    from flowplane_engine.view.history.sums.periods import Period
+    from flowplane_engine.view.history.sums.periods import Month, Period
     from flowplane_engine.view.performance.tracker import ProcessSettings
 
 _Key = TypeVar("_Key")
@@ -97,7 +97,7 @@ class Reading:
 
 
 def read_versions(
-    database: sqlite3.Connection, settings: ProcessSettings, period: Period, now: int
+    database: sqlite3.Connection, settings: ProcessSettings, period: Period | Month, now: int
 ) -> dict[int, Reading]:
     """Return a reading for each version that has sums in the period, or running instances."""
     slots = period.list_slots(now)
@@ -116,7 +116,10 @@ def read_versions(
         if version in readings:
             slowest = read_rows(database, _SLOWEST, (definition, version, slots.start, slots.stop))
             readings[version] += Reading(slowest=slowest)
-        if oldest := read_rows(database, _OLDEST, (definition, version, now)):
+        # What runs now says nothing about a month that is over.
+        if now in range(slots.start, slots.stop) and (
+            oldest := read_rows(database, _OLDEST, (definition, version, now))
+        ):
             readings[version] += Reading(oldest=oldest) + _read_running(database, settings, definition, now)
     return dict(readings)
 

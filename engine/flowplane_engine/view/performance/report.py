@@ -13,7 +13,7 @@ from flowplane_engine.view.history.sums.store import Sums
 from flowplane_engine.view.performance.reading import OpenTokens
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from flowplane_engine.view.performance import schemas
     from flowplane_engine.view.performance.reading import Reading
@@ -25,7 +25,7 @@ class Report:
     """Describes the readings of one process and period. `steps` has the name and kind for each element id."""
 
     settings: ProcessSettings
-    slots: range
+    slots: Sequence[int]
     steps: Mapping[str, tuple[str, str]]
 
     def describe(self, version: int | None, reading: Reading) -> schemas.PerformanceFigures:

@@ -16,7 +16,7 @@ from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.support.key_paths import clean_path
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.history.sums.histogram import BOUNDS, Histogram
-from flowplane_engine.view.history.sums.periods import PERIODS
+from flowplane_engine.view.history.sums.periods import PERIODS, Month, Period
 from flowplane_engine.view.history.tables.gaps import find_known_since, list_gaps
 from flowplane_engine.view.performance import schemas
 from flowplane_engine.view.performance.reading import Reading, is_summing, read_versions
@@ -68,13 +68,28 @@ class _PackedPart(TypedDict):
     content: bytes
 
 
+def _choose_period(request: _Request, query: schemas.PerformanceQuery) -> Period | Month:
+    with refusing_invalid():
+        return Month.named(query.month, request.common_now) if query.month else PERIODS[query.period]
+
+
+def _check_month(request: _Request, month: Month) -> None:
+    if month.start < PERIODS["1y"].list_slots(request.common_now).start:
+        raise Refused("The figures reach back one year. Choose a later month.")
+    if request.database.execute("SELECT 1 FROM month_horizon WHERE since > ?", (month.start,)).fetchone():
+        raise Refused("An engine before 1.9.0 has summed this month by weeks. Choose a later month, or the whole year.")
+
+
 def _read_part(request: _Request, query: schemas.PerformanceQuery) -> _CellPerformance:
     database = request.database
     settings = _find_settings(request)
     if not request.may(Scope.READ_VARIABLES):
         settings = replace(settings, split_variable="")
     shown = _find_definition(request, query.version)
-    readings = read_versions(database, settings, PERIODS[query.period], request.common_now)
+    period = _choose_period(request, query)
+    if isinstance(period, Month):
+        _check_month(request, period)
+    readings = read_versions(database, settings, period, request.common_now)
     for version in {query.version, query.compare or query.version}:
         instances = {number: Reading(slowest=it.slowest, oldest=it.oldest) for number, it in readings.items()}
         listed = _add_versions(instances, version)
@@ -137,9 +152,9 @@ def _describe(request: _Request, query: schemas.PerformanceQuery, parts: list[_C
         raise _refuse_version(request, query.compare)
     definition, version, name = showing.shown
     settings = parts[0].settings
-    period = PERIODS[query.period]
+    period = _choose_period(request, query)
     steps = ChainMap(showing.steps, *(part.steps for part in parts))
-    report = Report(settings, period.list_slots(request.common_now), steps)
+    report = Report(settings, sorted(set(map(period.find_slot, period.list_slots(request.common_now)))), steps)
     readings = _add_cells(parts)
     complete_since = max(part.complete_since for part in parts)
     return {
@@ -147,9 +162,9 @@ def _describe(request: _Request, query: schemas.PerformanceQuery, parts: list[_C
         "name": name,
         "definition_key": str(definition),
         "definition_version": version,
-        "since_at": to_datetime(report.slots.start),
+        "since_at": to_datetime(report.slots[0]),
         "slot_ms": period.width,
-        "complete_since_at": to_datetime(complete_since) if complete_since > report.slots.start else None,
+        "complete_since_at": to_datetime(complete_since) if complete_since > report.slots[0] else None,
         "is_summing": any(part.is_summing or part.settings != settings for part in parts),
         "settings": _describe_settings(settings),
         "is_target_exact": (settings.target_ms or 0) in BOUNDS,

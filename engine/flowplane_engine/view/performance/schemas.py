@@ -16,6 +16,11 @@ class PerformanceQuery(Input, kw_only=True):
     """Which figures are wanted."""
 
     period: Annotated[Literal["1h", "24h", "7d", "30d", "90d", "1y"], about("`7d` by default.")] = "7d"
+    month: Annotated[
+        str,
+        msgspec.Meta(pattern="^(2[0-9]{3}-(0[1-9]|1[0-2]))?$"),
+        about("A calendar month in UTC, in place of `period`.", invalid="Give a month such as 2027-01.", since="1.9.0"),
+    ] = ""
     version: Annotated[_Version, about("All versions together by default.")] | None = None
     compare: Annotated[_Version, about("A version whose figures are returned as `compared`.")] | None = None
 

@@ -143,6 +143,11 @@ def _list_subsets(
     if wanted.business_key:
         request.require(Scope.READ_VARIABLES)
         subsets.append((*select_by_business_key(request, wanted.business_key.strip()), ""))
+    if wanted.business_keys:
+        request.require(Scope.READ_VARIABLES)
+        each = [select_by_business_key(request, it.strip()) for it in wanted.business_keys]
+        any_key = " UNION ALL ".join(f"SELECT instance FROM ({query})" for query, _ in each)
+        subsets.append((any_key, [value for _, values in each for value in values], ""))
     for text in wanted.variable:
         request.require(Scope.READ_VARIABLES)
         condition, values = compile_condition(text)

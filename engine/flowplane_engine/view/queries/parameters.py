@@ -52,6 +52,9 @@ class InstanceQuery(PageQuery, kw_only=True):
     message: Annotated[str, about("A part of the message of an open incident, in any case.", since="1.7.0")] = ""
     business_id: Annotated[str, about("The exact business id. It needs `variables:read`.", since="1.7.0")] = ""
     business_key: Annotated[str, about("The exact business key or id. It needs `variables:read`.", since="1.7.0")] = ""
+    business_keys: Annotated[
+        list[str], msgspec.Meta(max_length=101), about("Like `business_key`, for any of these.", since="1.9.0")
+    ] = []
     key: Annotated[_Keys, about("The instance is one of these.", since="1.7.0")] = []
     incident: Annotated[_Keys, about("The instance has one of these open incidents.", since="1.7.0")] = []
     root: Annotated[Key, about("An instance. It matches, and so does every instance that it calls.")] | None = None

@@ -161,7 +161,7 @@ async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     if query.column and (query.words.strip() or query.sort_column):
         compared = await request.scan(partial(_list_compared, query))
         await variables.load(request, compared)
-    page = await request.scan(partial(_read_page, query, variables, list(compared)))
+    page = await request.scan(partial(_read_page, query, variables, {task: [] for task in compared}))
     convert_items(page, lambda row: _describe(request, row, caller))
     if query.column:
         await variables.load(request, find_forms(request, (int(it["key"]) for it in page["items"])))
@@ -187,13 +187,17 @@ def _list_compared(query: TaskQuery, request: ViewRequest) -> dict[int, FormLink
     return find_forms(request, (key for _, key in found))
 
 
-def _read_page(query: TaskQuery, variables: TaskVariables, compared: list[int], request: ViewRequest) -> Page[Any]:
+def _read_page(
+    query: TaskQuery, variables: TaskVariables, compared: dict[int, list[TaskColumn]], request: ViewRequest
+) -> Page[Any]:
     """A value that the caller may not read counts as empty, so neither a match nor the order reveals it."""
     matches: dict[str, list[int]] = {word: [] for word in query.words.casefold().split()}
     paths = query.column if matches else [query.sort_column]
     ranks = {}
-    for task in compared:
-        columns = variables.read_columns(request, task, paths)
+    for task, columns in compared.items():
+        # A scan that overruns its time begins again, and need not read these values twice.
+        if not columns:
+            columns.extend(variables.read_columns(request, task, paths))
         text = " ".join(map(write_for_search, columns))
         for word, tasks in matches.items():
             if word in text:

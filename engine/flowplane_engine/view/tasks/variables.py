@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Iterable, Mapping
 from http import HTTPStatus
-from typing import Annotated, Any, Final, NotRequired, TypeAlias
+from typing import Annotated, Any, Final, NotRequired, TypeAlias, cast
 
 import msgspec
 
@@ -111,7 +111,7 @@ class TaskVariables:
         labels = self.read_labels(task)
         columns = []
         for path in paths:
-            column: TaskColumn = {**pick_column(values, path)}
+            column = cast("TaskColumn", pick_column(values, path))
             field = labels.get(path)
             if field and field.options and (choice := field.name_choice(column["value"] or "")):
                 column["choice"] = choice

@@ -22,6 +22,7 @@ LISTS = [
     "instances?order=asc&state=active&column=total",
     "instances?sort=duration",
     "instances?state=stuck",
+    "instances?business_keys=order-1&business_keys=order-2",
     "instances?variable=total>10",
     "incidents",
     "jobs",
@@ -154,7 +155,7 @@ def test_these_tests_have_every_route_that_reads_the_history():
     tested = {VIEW_TABLE.find("GET", it.partition("?")[0]).route.name for it in targets}
     for route in VIEW_TABLE.routes:
         reads_history = route.handler.__module__.split(".")[2] in ("queries", "tasks", "performance")
-        if reads_history and route.method == "GET" and not route.path.endswith("-settings"):
+        if reads_history and route.method == "GET" and not route.path.endswith(("-settings", "-views")):
             assert route.name in tested
             assert route.spread is not Spread.REFUSED
 

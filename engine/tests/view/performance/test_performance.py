@@ -2,7 +2,9 @@
 
 import asyncio
 import json
+from collections import Counter
 from contextlib import closing
+from datetime import UTC, datetime
 from unittest.mock import Mock
 
 import msgspec
@@ -411,3 +413,27 @@ def test_instances_are_filtered_and_sorted_by_duration_while_time_passes(shop):
     shop.wait(100)
     assert shop.keys(sort="duration", cursor=first["next_cursor"]) == [running, short]
     assert shop.request("instances", sort="duration", cursor="1_2").status == 400
+
+
+def test_calendar_months_stay_exact_when_their_days_are_merged_into_weeks(shop):
+    expected = Counter()
+    for _ in range(130):
+        run(shop, 60)
+        expected[f"{datetime.fromtimestamp(shop.now / 1000, UTC):%Y-%m}"] += 1
+        shop.wait(DAY - 60)
+        list(shop.view.performance.catch_up())
+    expire(shop)
+    shop.start()
+    answers = {month: shop.ask(PATH, month=month) for month in expected}
+    assert {month: sum(slot["completed_count"] for slot in it["slots"]) for month, it in answers.items()} == expected
+    assert answers[min(expected)]["summary"]["running_count"] == 0
+    assert [shop.request(PATH, month=it).status for it in ("2001-01", "2027-13")] == [400, 400]
+
+
+def test_a_month_that_an_earlier_release_has_merged_into_weeks_is_refused(shop):
+    month = f"{datetime.fromtimestamp(shop.now / 1000, UTC):%Y-%m}"
+    run(shop, 70 * DAY)
+    list(shop.view.performance.catch_up())
+    shop.database.executescript("DROP TABLE month_horizon; DELETE FROM migrations WHERE number = 68")
+    migrate(shop.database)
+    assert "by weeks" in shop.request(PATH, month=month).detail

@@ -76,3 +76,12 @@ def test_the_longest_chain_is_drawn_and_a_longer_one_is_refused():
     assert len(draw(b.process(*tasks), "process")["shapes"]) == len(tasks)
     with pytest.raises(Refused, match="at most 2,000"):
         draw(b.process(*tasks, b.end()), "process")
+
+
+@pytest.mark.parametrize("has_plane", [True, False])
+def test_a_collapsed_subprocess_is_drawn_by_itself(has_plane):
+    planes = f"<BPMNPlane>{drawn('sub', 50, isExpanded=False)}</BPMNPlane>"
+    planes += f'<BPMNPlane bpmnElement="sub">{drawn("inner", 60)}</BPMNPlane>' * has_plane
+    extra = f"<BPMNDiagram {DI}>{planes}</BPMNDiagram>"
+    diagram = draw(b.resource(b.definition(b.subprocess("sub", b.task("inner"))), extra=extra), "process", "sub")
+    assert (list(shapes_of(diagram)), diagram["is_automatic"]) == (["inner"], not has_plane)

@@ -9,6 +9,7 @@ from flowplane_engine.languages.bpmn.dialects import READ_AS_CAMUNDA8, is_made_f
 from flowplane_engine.languages.bpmn.problems import Problems, shorten
 from flowplane_engine.languages.bpmn.warnings import WarningCode, Warnings
 from flowplane_engine.languages.feel import Expression
+from flowplane_engine.languages.feel.tokens import has_marked_name
 from flowplane_engine.languages.juel import JuelExpression
 
 if TYPE_CHECKING:
@@ -39,6 +40,7 @@ class Source:
         if not is_camunda7 and is_made_for_camunda7(root):
             self.warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
         self.recent_feature = ""
+        self.has_marked_names = False
         # The `objects` of that process's JUEL, each with the first element that uses it.
         self.juel_objects: dict[str, XmlElement] = {}
         self.processes = list(document.children(root, "process"))
@@ -67,6 +69,7 @@ class Source:
             self.problems.add(owner, f"has {purpose} that cannot be read: {expression.error}")
         elif expression.is_recent:
             self.recent_feature = RECENT_FEEL
+        self.has_marked_names |= not is_constant and has_marked_name(text)
         return expression
 
     def read_expression(self, owner: XmlElement, purpose: str, text: str) -> Expression:

@@ -16,6 +16,7 @@ from flowplane_engine.view.actions.erasure.search import Search, list_tree, make
 from flowplane_engine.view.change_log.log import erase_own, fetch_from_engine, read_own
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.queries.saved_views import erase_saved_views
 from flowplane_engine.view.stalls.stall import Reason
 
 if TYPE_CHECKING:
@@ -139,6 +140,8 @@ class Eraser:
                 await asyncio.sleep(0)
         topics = await _collect(search.find_topics(self._database))
         self._database.executemany("DELETE FROM topics WHERE (name, correlation_key) = (?, ?)", topics)
+        for _ in erase_saved_views(self._database, search.names):
+            await asyncio.sleep(0)
         # An alert may go on quoting later data with the same key, which says nothing about the logs.
         matched = set(search.matched)
         removal.redact_alerts(self._database, self._quotes_erased)

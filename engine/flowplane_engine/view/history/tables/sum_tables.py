@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from flowplane_engine.support.times import DAY
+
 TABLES: Final = {
     # The instances whose start or end the sums still lack.
     "unsummed": "(instance INTEGER PRIMARY KEY, lacks_start INT)",
@@ -82,4 +84,12 @@ STATEMENTS: Final = (
     f"""CREATE TRIGGER IF NOT EXISTS delete_split_sums AFTER DELETE ON split_values BEGIN
         DELETE FROM sums WHERE definition IN (SELECT key FROM {VERSIONS} WHERE process_id = old.process_id)
             AND kind = 'split' AND name = CAST(old.id AS TEXT); END""",
+)
+# Release 1.8.0 has merged sums that were over 31 days old into weeks, also across the end of a month.
+# Like the sums, this table outlasts a rebuild. Its one row has the time from which months can be told apart.
+MONTH_STATEMENTS: Final = (
+    "CREATE TABLE IF NOT EXISTS month_horizon (since INT)",
+    f"""INSERT INTO month_horizon SELECT iif(EXISTS (SELECT 1 FROM sums WHERE slot < merged), merged, 0)
+        FROM (SELECT max(time) - {31 * DAY} AS merged FROM (SELECT time FROM partitions UNION SELECT slot FROM sums))
+        WHERE NOT EXISTS (SELECT 1 FROM month_horizon)""",
 )

@@ -385,3 +385,10 @@ def test_a_deletion_does_not_make_a_cancelled_batch_look_done(scenario):
     scenario.call("POST /batch-operations/{name}/cancellation", batch["batchOperationKey"])
     assert delete(scenario, key) == 204
     assert [it["state"] for it in scenario.find("batch-operation-items")] == ["CANCELED"]
+
+
+def test_an_erasure_deletes_the_saved_views_that_quote_its_key(scenario):
+    for name, value in {"List": f"bo, {ANN}", "Condition": f'mail = "{ANN}"', "Other": "bo"}.items():
+        scenario.ask("saved-views", method="POST", body={"page": "jobs", "name": name, "query": f"filter={value}"})
+    erase(scenario, business_key=ANN)
+    assert [it["name"] for it in scenario.ask("saved-views")["items"]] == ["Other"]
