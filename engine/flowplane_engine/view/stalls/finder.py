@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.history.calls import with_callers
@@ -27,7 +27,6 @@ from flowplane_engine.view.stalls.workers import find_missing_workers
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator
 
-    from flowplane_engine.view.queries.scans import Scans
     from flowplane_engine.view.stalls.stall import Stall
 
 # SQLite joins at most 500 queries.
@@ -45,6 +44,13 @@ class _Result(NamedTuple):
     found_at: int = -1
     rest_ms: float = 0
     needed_scan: bool = False
+
+
+class _Scans(Protocol):
+    """What the search needs of `view.queries.scans`, which is in a higher layer."""
+
+    async def run(self, read: Callable[[object], _Result], kind: str, seconds: float) -> _Result: ...
+    async def run_steps(self, steps: Iterable[None], kind: str) -> None: ...
 
 
 class StallFinder:
@@ -72,12 +78,12 @@ class StallFinder:
         """Whether the last search has needed a scan of some length."""
         return self._last.needed_scan and self._last.rest_ms > 0
 
-    async def refresh(self, scans: Scans, now: int) -> None:
+    async def refresh(self, scans: _Scans, now: int) -> None:
         """Search again unless the last result is fresh."""
         async with self._refreshing:
             await self._refresh(scans, now)
 
-    async def _refresh(self, scans: Scans, now: int) -> None:
+    async def _refresh(self, scans: _Scans, now: int) -> None:
         database = self.shared.database
         while not self._is_fresh(now):
             await scans.run_steps(self.read_new_messages(), "stalls")
