@@ -8,13 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.race_facts import find_race_facts
-from flowplane_engine.core.records.events import BranchEnded, JobCreated, Moment, TimerRepeated
+from flowplane_engine.core.records.events import BranchEnded, JobCreated, JobDelayed, Moment, TimerRepeated
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
-from flowplane_engine.core.tables.instances import Job, MessageSubscription, SignalSubscription, Timer
+from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.languages.bpmn.graph import TimerKind
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Iterator, Sequence
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.state.state import State
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 PUNCTUAL_MS: Final = 1000
 # A loop around a timer makes up for at most this many missed rounds, or it would spin after a long suspension.
 _MAX_MISSED_ROUNDS: Final = 1000
-# Each late job looks at its parallel branches, which takes quadratic time.
-_MAX_BRANCHES: Final = 1000
 
 
 class Moments(dict[int, Moment]):
@@ -82,32 +80,12 @@ class Moments(dict[int, Moment]):
             for timer, delay in self._backdated:
                 if timer.key in state.waits and (timer.owner.root.key in working or self._would_spin(timer, delay)):
                     self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
-            # These timers have their full time now.
-            seen = {timer.key for timer, _ in self._backdated}
             self._backdated.clear()
             for owner in jobs.values():
-                self._extend_deadlines(owner, jobs, seen)
+                time = self.find_time(owner)
+                if state.format >= OUTAGES_FORMAT and self.is_late(time) and self.catches_up(owner, time):
+                    self._emit(JobDelayed(owner.key, time, state.now))
         self.clear()
-
-    def _extend_deadlines(self, instance: ElementInstance, new_jobs: Container[int], seen: set[int]) -> None:
-        """Give a late job the time that it would have had, if a deadline has passed before any worker could get it."""
-        now = self._state.now
-        moment = self.get(instance.root.key)
-        if moment is None or not (self.is_late(moment.time) and self.catches_up(instance, moment.time)):
-            return
-        timers = {
-            timer: ends for timer, ends in _list_timers_around(instance, new_jobs, seen) if timer.due > moment.time
-        }
-        passed = [timer.due for timer, ends in timers.items() if ends and timer.due <= now]
-        if not passed:
-            return
-        delay = now - moment.time
-        last_deadline = max(passed) + delay
-        # The other timers keep their order with the deadlines.
-        for timer in timers:
-            if timer.due <= last_deadline and timer.key not in seen:
-                seen.add(timer.key)
-                self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
 
     def find_cycle_time(self, timer: Timer) -> int:
         """Return the time after which a cycle repeats. A short one makes up for the repetitions that it has missed."""
@@ -137,31 +115,3 @@ class Moments(dict[int, Moment]):
         if instance.branch_ended_at > self.find_time(instance) and (moment := self.get(instance.root.key)):
             time = min(instance.branch_ended_at, self._state.now)
             self[instance.root.key] = Moment(time, backdates_timers=moment.backdates_timers)
-
-
-def _list_timers_around(
-    inner: ElementInstance, new_jobs: Container[int], seen: set[int]
-) -> Iterator[tuple[Timer, bool]]:
-    """Yield the timers around and beside a job, each with whether it can end that job. Add their scopes to `seen`.
-
-    This stops at a scope that also waits for an event or an earlier job, which must not win by a later deadline.
-    """
-    while (scope := inner.parent) is not None and scope.key not in seen and scope.child_count <= _MAX_BRANCHES:
-        seen.add(scope.key)
-        beside = []
-        for wait in (
-            wait for child in scope.children if child is not inner for it in child.walk() for wait in it.waits
-        ):
-            if isinstance(wait, Timer):
-                beside.append(wait)
-            elif isinstance(wait, Job | MessageSubscription | SignalSubscription) and wait.key not in new_jobs:
-                return
-        yield from ((timer, _is_disruptive(timer)) for timer in beside)
-        for wait in scope.waits:
-            if isinstance(wait, Timer):
-                yield wait, wait.element.is_interrupting or _is_disruptive(wait)
-        inner = scope
-
-
-def _is_disruptive(timer: Timer) -> bool:
-    return timer.element.index in find_race_facts(timer.element.process).disruptive

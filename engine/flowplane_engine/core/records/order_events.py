@@ -90,6 +90,14 @@ class SignalsDropped(Event, tag=92):
     count: int
 
 
+class JobDelayed(Event, tag=109):
+    """An element instance has got its job at `created_at`, instead of at `time` (`core.waits.late_jobs`)."""
+
+    key: int
+    time: int
+    created_at: int
+
+
 class BranchEnded(Event, tag=93):
     """A token has reached a join, or has ended in a scope, while other tokens go on."""
 

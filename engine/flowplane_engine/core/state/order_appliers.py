@@ -50,6 +50,7 @@ class OrderAppliers:
             e.MessageRestored: self._restore_message,
             e.SignalKept: lambda event: state.kept_signals.add(event.signal),
             e.SignalsDropped: lambda event: state.kept_signals.drop(event.count),
+            e.JobDelayed: self._delay_job,
             e.BranchEnded: self._end_branch,
             e.StepDelayed: self._hold_step,
             e.MessageLent: lambda event: state.loans.setdefault(event.partition, Loans()).add(event.topic, event.loan),
@@ -115,6 +116,9 @@ class OrderAppliers:
         message = rebuild_message(event.delivery)
         message.received_by = event.received_by
         self._state.restore_message(message)
+
+    def _delay_job(self, event: e.JobDelayed) -> None:
+        self._state.instances[event.key].job_delay = event.time, event.created_at
 
     def _end_branch(self, event: e.BranchEnded) -> None:
         self._state.instances[event.key].branch_ended_at = event.time

@@ -48,6 +48,7 @@ class ElementInstance:
         is_compensating: a completed activity that is active again, to be undone.
         noted_changes: see `ChangeNoted`.
         branch_ended_at: of a join or scope, when the last of its tokens so far has ended (`core.flow.moments`).
+        job_delay: the two times of `JobDelayed`.
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.flow.tracing`.
         business_id, tags: what the client has named a top-level instance.
@@ -81,6 +82,7 @@ class ElementInstance:
     listening = RareField[Listening | None](None)
     kept = RareField(NO_INSTANCES)
     branch_ended_at = RareField(0)
+    job_delay = RareField[tuple[int, int] | None](None)
     suspension = RareField[Suspension | None](None)
     resumed_at = RareField(0)
     noted_changes: RareField[dict[str, bool] | None] = RareField(None)

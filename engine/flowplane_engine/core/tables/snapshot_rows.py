@@ -93,6 +93,7 @@ class InstanceRow(_Row):
     noted_changes: dict[str, bool] | None = None
     suspension: Suspension | None = None
     resumed_at: int = 0
+    job_delay: tuple[int, int] | None = None
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

@@ -19,6 +19,7 @@ from flowplane_engine.core.records.events import (
     HoldReleased,
     Moment,
     TimerHeld,
+    TimerRepeated,
 )
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -28,6 +29,7 @@ from flowplane_engine.core.tables.instances import MessageSubscription, Postpone
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
+from flowplane_engine.core.waits.late_jobs import find_extension
 from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
 from flowplane_engine.core.waits.pauses import find_firing_time, stop_late_loop
 from flowplane_engine.core.waits.progress import Progress
@@ -114,6 +116,11 @@ class Turns:
         if (state.outboxes or state.holds) and self._must_wait(timer, turn):
             if not timer.is_held:
                 self._tokens.emit(TimerHeld(timer.key, timer.due))
+            return False
+        is_late = self._tokens.moments.is_late(timer.due) and not self._is_released(timer)
+        if is_late and (extension := find_extension(timer, state.now)):
+            self._tokens.emit(TimerRepeated(timer.key, timer.due + extension, timer.repetitions))
+            self.dismiss(timer.key)
             return False
         backdates_timers = turn[0] > state.untimed_change_at and not self._is_released(timer)
         self._tokens.moments[root.key] = Moment(turn[0], is_of_timer=True, backdates_timers=backdates_timers)

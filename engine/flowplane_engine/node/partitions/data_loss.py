@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.management_server import NOT_READY, json_response
 from flowplane_engine.node.partitions.peer_erasures import PeerErasures
 from flowplane_engine.storage.continuation import Continuation
@@ -67,6 +68,7 @@ class LossDecision:
     ) -> None:
         """`save_memory` stores what only this process has. It may raise `OSError`."""
         self._folder = folder
+        self._cells = cells
         self._erasures = PeerErasures(cells, folder.path)
         self._find_loss = find_loss
         self._save_memory = save_memory
@@ -94,10 +96,15 @@ class LossDecision:
                 return NOT_READY
             self._save_memory()
             self._continuation.decide(self._folder.last_positions, is_last=loss.surviving_nodes == [node_id])
+        except Unavailable:
+            logger.warning("decision_not_stored reason=another cell has not sent its erasures")
+            return NOT_READY
         except OSError as error:
             logger.error("decision_not_stored reason=%s", error.strerror)
             return NOT_READY
         self._is_decided = True
+        if unreachable := self._cells.list_unreachable():
+            return json_response({"node_id": node_id, "unreachable_cells": unreachable})
         return json_response({"node_id": node_id})
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.protocol.erasures import decode_erasures
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.storage.versions import PEER_ERASURES
@@ -36,7 +36,12 @@ class PeerErasures:
         cells.serve(_TOPIC, self._read_own)
 
     async def fetch(self) -> None:
-        """Store what all reachable nodes know, since any one of them may have older data too. Raises `OSError`."""
+        """Store what all reachable nodes know, since any one of them may have older data too.
+
+        Raises:
+            Unavailable: a linked node has not answered. If that lasts, its link ends.
+            OSError: nothing was stored.
+        """
         answers = await asyncio.gather(*map(self._ask, list(self._cells.reports)))
         erasures = {it.id: it for answer in answers for it in decode_erasures(answer) if it.is_of_cluster}
         logger.info("erasures_fetched count=%d unreachable_cells=%s", len(erasures), self._cells.list_unreachable())
@@ -44,7 +49,7 @@ class PeerErasures:
             write_privately(self._data / PEER_ERASURES, msgspec.json.encode(list(erasures.values())))
 
     async def _ask(self, node_id: int) -> bytes:
-        with suppress(NotLeader, Unavailable):
+        with suppress(NotLeader):
             return await self._cells.ask_node(node_id, _TOPIC, b"", _RESPONSE_SECONDS)
         return b""
 

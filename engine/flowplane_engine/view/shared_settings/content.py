@@ -53,19 +53,27 @@ class SharingView(ReadSide, Protocol):
 
 
 class CopyRequest(msgspec.Struct):
-    """Asks the first cell for `SharedSettings`. Erasures can be large, so the cell names those that it has."""
+    """Asks the first cell for `SharedSettings`. Erasures can be large, so the cell names those that it has.
+
+    `returned` has the erasures that the first cell has lost.
+    """
 
     cell: int
     erasure_ids: set[str]
+    returned: list[Erasure] = []
 
 
 class SharedSettings(msgspec.Struct):
-    """All that another cell needs. It keeps its own copy of a section that is left out."""
+    """All that another cell needs. It keeps its own copy of a section that is left out.
+
+    With `own_erasure_ids`, the first cell asks for the other erasures, because it may run on an older copy.
+    """
 
     sections: dict[str, bytes]
     cluster: str
     runs_connectors: bool
     erasures: list[Erasure]
+    own_erasure_ids: set[str] | None = None
 
 
 def read_shared(view: SharingView, request: CopyRequest) -> SharedSettings:

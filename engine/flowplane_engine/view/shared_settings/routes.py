@@ -10,7 +10,7 @@ from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS
 from flowplane_engine.view.queries.request import FeatureRequest
-from flowplane_engine.view.shared_settings.content import CopyRequest, SharedSettings, SharingView, read_shared
+from flowplane_engine.view.shared_settings.content import CopyRequest, SharedSettings, SharingView
 
 if TYPE_CHECKING:
     from flowplane_engine.view.shared_settings.sharing import SettingsSharing
@@ -26,7 +26,7 @@ route = Router[_Request](**BETWEEN_CELLS)
 
 @route("POST", "/shared-settings")
 def _read_settings(request: _Request) -> SharedSettings:
-    return read_shared(request.view, msgspec.json.decode(request.body, type=CopyRequest))
+    return request.view.sharing.answer(msgspec.json.decode(request.body, type=CopyRequest))
 
 
 @route("POST", COPY_SETTINGS_ROUTE.removeprefix("POST "))

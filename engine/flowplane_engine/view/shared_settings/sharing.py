@@ -17,6 +17,7 @@ from flowplane_engine.core.records.freeze import FROZEN_REASON
 from flowplane_engine.protocol.messages import COPY_SETTINGS_ROUTE, ClientRequest, Section
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.storage.layout import FIRST_CELL
+from flowplane_engine.view.actions.erasure.copies import adopt_erasures, list_for_cell
 from flowplane_engine.view.queries.request import writing
 from flowplane_engine.view.settings.retention import Periods
 from flowplane_engine.view.shared_settings.content import (
@@ -25,6 +26,7 @@ from flowplane_engine.view.shared_settings.content import (
     SharedSettings,
     SharingView,
     adopt_shared,
+    read_shared,
 )
 
 if TYPE_CHECKING:
@@ -72,6 +74,17 @@ class SettingsSharing:
                 await asyncio.gather(*map(self._tell, cells))
         return [cell for cell in cells if self._confirmed.get(cell, -1) < revision]
 
+    def answer(self, request: CopyRequest) -> SharedSettings:
+        """Return the settings for another cell. Raises `Refused` or `OSError`."""
+        view = self._view
+        with writing("erasures"):
+            adopt_erasures(view.erasures, view.settings, request.returned)
+        shared = read_shared(view, request)
+        # Later on, an erasure that only the other cell has is one whose report is being deleted.
+        if request.cell not in self._confirmed:
+            shared.own_erasure_ids = set(view.erasures.entries)
+        return shared
+
     def _note_file(self, file: Path) -> None:
         if file.name.startswith((*COPIED_SECTIONS, Section.CONNECTORS)):
             self._note_change()
@@ -110,8 +123,13 @@ class SettingsSharing:
             content = await view.cells.call(FIRST_CELL, "POST /shared-settings", request, changes=True, may_lag=True)
             if view.follower.progress.sealed_for:
                 raise Refused(FROZEN_REASON, RpcStatus.UNAVAILABLE)
+            shared = msgspec.json.decode(content, type=SharedSettings)
             with writing("settings"):
-                adopt_shared(view, msgspec.json.decode(content, type=SharedSettings))
+                adopt_shared(view, shared)
+            if shared.own_erasure_ids is not None:
+                request.returned = list_for_cell(view.erasures, view.settings, FIRST_CELL, shared.own_erasure_ids)
+            if request.returned:
+                await view.cells.call(FIRST_CELL, "POST /shared-settings", request, changes=True, may_lag=True)
 
     async def wait_for_copy(self) -> None:
         """Return when this cell has the present settings. They may have changed while it was down."""

@@ -712,7 +712,7 @@ def limit_all(*steps):
         pytest.param(limit_all(*_LATE_WORK), 20, id="a scope"),
         pytest.param(limit_all(*_TWO_JOBS), 20, id="two jobs"),
         pytest.param((*_LATE_WORK, _KILL), 20, id="a termination"),
-        pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("after", b.timer("PT30S"))]), 20, id="a later timer"),
+        pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("after", b.timer("PT30S"))]), 0, id="a later timer"),
         pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("b", B)]), 0, id="a missing message"),
     ],
 )
@@ -727,3 +727,24 @@ def test_a_job_behind_a_late_timer_gets_what_was_left_of_a_deadline(steps, secon
 
     assert cluster.now - recovered_at == 1000 * seconds
     assert "after" not in cluster.path
+
+
+@pytest.mark.parametrize("event", [B, GO], ids=["message", "signal"])
+@pytest.mark.parametrize("before", [[], [b.catch("soon", b.timer("PT2S"))]], ids=["at once", "after a timer"])
+def test_an_event_in_time_beside_a_late_job_lets_their_scope_complete(event, before):
+    cluster, _ = begin(
+        model(b.catch("pause", DEADLINE), *limit_all(*_LATE_WORK, ["fork", *before, b.catch("b", event)]))
+    )
+    cluster.down = {AWAY}
+    cluster.run(25)
+    cluster.publish("B", KEY, ttl=5)
+    cluster.do(HOME, "broadcast_signal", "go")
+    cluster.run(45)
+    cluster.do(AWAY, "process_due")
+    cluster.crash(AWAY)
+    cluster.recover()
+    cluster.run(10)
+
+    cluster.do(AWAY, "complete_job", *cluster.leaders[AWAY].state.ready_jobs["work"])
+
+    assert cluster.path[-3:] == ["work", "all", "process"]

@@ -153,6 +153,19 @@ def test_an_older_copy_needs_neither_its_view_nor_another_cell_to_withhold_only_
         assert cluster.nodes[1].status()["view"] != "current"
 
 
+def test_a_first_cell_that_has_continued_alone_gets_its_erasures_back(tmp_path):
+    with Cells(tmp_path, "--view", "yes") as cluster:
+        kept = erase_after_copy(cluster, 1)
+        wait_for_refusal(cluster.cell(1), next_node=0)
+        cluster.kill_cell(2)
+        assert decide_to_continue(cluster, 0)["unreachable_cells"] == [2]
+
+        cluster.start(0, 1)
+
+        with CellClient(cluster.nodes[0].port, retries=True) as client:
+            cluster.wait_until(lambda: client.keys() == [kept])
+
+
 def test_a_first_cell_from_before_a_growth_continues_with_the_added_cell(tmp_path):
     with Cells(tmp_path, cells=1) as cluster:
         copy_folders(cluster, 1)

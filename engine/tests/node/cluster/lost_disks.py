@@ -38,5 +38,11 @@ def ask_to_continue(node):
 
 
 def decide_to_continue(cluster, node_id):
-    cluster.wait_until(lambda: ask_to_continue(cluster.nodes[node_id]) == (200, {"node_id": node_id}))
+    def ask():
+        status, answer = ask_to_continue(cluster.nodes[node_id])
+        return status == 200 and answer
+
+    answer = cluster.wait_until(ask)
+    assert answer["node_id"] == node_id
     assert cluster.nodes[node_id].wait() == CONTINUING
+    return answer
