@@ -120,7 +120,9 @@ class Judge:
             assert not must_succeed, f"{name} was refused, although each cell has a majority."
             return None
         shown = world.finish(operation)
-        if must_succeed:
+        # Resuming a running cluster changes nothing, and responds with its unfinished change, if it has one.
+        is_earlier_change = name == "resume" and was_serving and shown.kind != "resume"
+        if must_succeed and not is_earlier_change:
             assert shown.state == "succeeded", f"{name} did not succeed, although each cell has a majority."
         if was_serving and lacked_node and shown.state != "succeeded" and name not in ("delete", "cancel", "retry"):
             assert world.outages == outages, f"{name} stopped good nodes in vain."

@@ -17,6 +17,7 @@ from tests.provisioning.simulation.engines import Engine
 TICK_SECONDS = 0.01
 HOUR = 3600.0
 # These run after every event. As query sets, they would take longer than Flowplane's own work.
+MAX_EVENTS_WITHOUT_PAUSE = 200
 _DUE_TIMES = """
 SELECT cluster.id, name, due_at, delivery_due_at, backup_due_at FROM provisioning_cluster AS cluster
 JOIN tenants_audience AS audience ON audience.id = cluster.audience_id WHERE deleted_at IS NULL
@@ -73,8 +74,11 @@ class World:
         """Let time pass, and stop early once `until` holds."""
         end = self.clock.seconds + seconds
         self._watch()
+        events_without_pause = 0
         while not until():
             at, _, handle = min([*self._list_events(), (end, "", None)], key=lambda event: event[:2])
+            events_without_pause = events_without_pause + 1 if at <= self.clock.seconds else 0
+            assert events_without_pause < MAX_EVENTS_WITHOUT_PAUSE, "Work is due again and again without a pause."
             self.clock.set(max(at, self.clock.seconds) + TICK_SECONDS)
             self._watch()
             if handle is None:
