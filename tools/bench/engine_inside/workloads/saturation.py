@@ -56,7 +56,13 @@ async def measure_saturation(bench: Bench) -> AsyncIterator[Figure]:
         what = "starts on that core, against the earlier release, which does not pace them"
         yield Figure(what, rate / sustained, 0.8, "x", method, is_at_most=False)
         await for_each(partial(targets[0].start, "queued"), [_ORDER] * _BACKLOG)
-        for name, work in (("workers drain a backlog", _drain), ("clients evaluate decisions", _decide)):
+        await for_each(partial(targets[0].start, "unpaced"), [_ORDER | {"due": "2999-01-01T00:00:00Z"}] * _BACKLOG)
+        works: dict[str, Callable[[Target], Awaitable[bool]]] = {
+            "workers drain a backlog": partial(_drain, "first"),
+            "workers drain the backlog of a model with a timer": partial(_drain, "second"),
+            "clients evaluate decisions": _decide,
+        }
+        for name, work in works.items():
             await targets[0].settle()
             result = await _saturate(targets[0], work)
             yield Figure(f"the longest read while {name}", result.longest_read, 2, "s", f"{result.rate:,.0f} a second")
@@ -81,6 +87,7 @@ async def _prepare(target: Target) -> None:
         "queued": [service_task("first"), calls],
         "timed": [TIMER, call("later", for_each_item("[1, 2, 3, 4, 5]"))],
         # No job waits for the history if calls connect its model with a timer.
+        "unpaced": [service_task("second"), call("later", for_each_item("[1, 2, 3, 4, 5]")), TIMER],
         "later": [script_task("1 + 1")],
     }
     await target.deploy({f"{name}.bpmn": process(name, *steps) for name, steps in models.items()})
@@ -98,8 +105,8 @@ async def _decide(target: Target) -> bool:
     return bool(await target.request("POST", "v2/decision-definitions/evaluation", content))
 
 
-async def _drain(target: Target) -> bool:
-    poll = {"type": "first", "timeout": 600_000, "maxJobsToActivate": 1, "requestTimeout": 500}
+async def _drain(job_type: str, target: Target) -> bool:
+    poll = {"type": job_type, "timeout": 600_000, "maxJobsToActivate": 1, "requestTimeout": 500}
     jobs = (await target.client.post("v2/jobs/activation", poll))["jobs"]
     for job in jobs:
         await target.request("POST", f"v2/jobs/{job['jobKey']}/completion", {})
