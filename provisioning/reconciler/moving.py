@@ -121,7 +121,9 @@ def _must_give_up(inputs: read.ReconcileInput, move: Move, result: ReconcileResu
             return True
     started_at = min(move.sealed_since or move.step_since, move.step_since)
     limit = declaration_of(inputs.situation.operation).steps[step]
-    is_late = not move.is_recovery and limit is not None and inputs.now >= started_at + limit
+    # A recovery has no engine to return to. But while it only waits for its target to be free, another region may do.
+    may_be_late = not move.is_recovery or (step is StepKind.CHECK_TARGET and not result.error_code)
+    is_late = may_be_late and limit is not None and inputs.now >= started_at + limit
     return result.is_permanent or is_late
 
 
@@ -230,6 +232,9 @@ def _run_step(steps: _Steps) -> ReconcileResult:
         seconds = 0.0
     elif step is StepKind.FENCE:
         seconds = (steps.move.step_since + FENCE_TIME - inputs.now).total_seconds()
+    elif step is StepKind.CHECK_TARGET:
+        age = (inputs.now - steps.move.step_since).total_seconds()
+        seconds = max(delays.WAITING_SECONDS, min(delays.POLL_SHARE_OF_AGE * age, delays.MAX_OPERATION_POLL_SECONDS))
     else:
         seconds = delays.WAITING_SECONDS
     return ReconcileResult(observed, planner.Wait(step), waits_for=waits_for, due_in_seconds=seconds)

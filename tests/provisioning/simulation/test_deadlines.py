@@ -311,3 +311,18 @@ def test_an_upgrade_is_not_rolled_back_to_a_release_that_cannot_read_the_data(wo
     assert world.list_open_operations() == [upgrade.pk]
     assert world.finish(upgrade).state == "succeeded"
     assert world.row.release_id == CURRENT_RELEASE
+
+
+def test_a_recovery_whose_target_is_never_cleared_up_fails_and_can_be_repeated(world):
+    judge = start_cluster(world, "one")
+    world.clears_up_moves = False
+    judge.send_at_rest("move")
+    faults.cause(world, "lost_region")
+    judge.come_to_rest()
+
+    blocked = judge.send_at_rest("recover")
+
+    assert blocked.error_code == "move_failed"
+    assert "still being cleared up" in blocked.error_message
+    world.clears_up_moves = True
+    assert judge.send_at_rest("recover").state == "succeeded"

@@ -9,6 +9,7 @@ from provisioning import reconciler, selectors, sql, workqueue
 from provisioning.models import Cluster, Operation
 from provisioning.reconciler import engine_access
 from provisioning.services.cluster import schedules
+from provisioning.services.moves import remains
 from tenants.actor import Actor
 from tests.provisioning.simulation.clock import DatabaseClock
 from tests.provisioning.simulation.engines import Engine
@@ -38,6 +39,7 @@ class World:
     acknowledged: set = field(default_factory=set)
     outages: int = 0
     has_clients: bool = True
+    clears_up_moves: bool = True
     # Called with the id of each operation, at the moment at which a worker ends it.
     on_end: Callable = lambda _operation_id: None
     _was_serving: bool = False
@@ -83,6 +85,8 @@ class World:
             self._watch()
             if handle is None:
                 return
+            if self.clears_up_moves and all(region.engines for region in self.regions.values()):
+                remains.clear_due()
             were_open = self.list_open_operations()
             handle()
             for operation_id in were_open:
