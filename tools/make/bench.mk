@@ -49,6 +49,9 @@ bench-releases: setup-development #: Compare intake, CPU and memory with the las
 bench-workloads: setup-development #: Compare realistic workloads with the last released engine and Camunda 7.24.0 (git history, Java, Maven; 10 minutes; ARGS='--only bursts,realistic')
 	@$(BIN)/python -m tools.bench.workloads $(ARGS)
 
+bench-elastic: setup-development #: Measure a cluster that dozes, sleeps and grows, beside the last released engine (git history; 25 minutes; ARGS='--only wakes')
+	@$(BIN)/python -m tools.bench.elastic $(ARGS)
+
 bench-job-limits: setup-development #: Check on three nodes that job limits hold and are used, also through a failover (3 minutes)
 	@PYTHONPATH=engine $(BIN)/python -m tools.bench.engine_inside.job_limits $(ARGS)
 

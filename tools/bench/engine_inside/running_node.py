@@ -104,6 +104,10 @@ class RunningNode:
         """Return the status of the management interface."""
         return json.loads(self._get("/status"))
 
+    def manage(self, path: str) -> Any:
+        """Send a command to the management interface, and return its answer."""
+        return json.loads(self._read_response(f"POST {path}"))
+
     def read_metric(self, name: str) -> float:
         """Return the value of a metric without labels."""
         return float(self._get("/metrics").partition(f"\nflowplane_engine_{name} ")[2].split()[0])
