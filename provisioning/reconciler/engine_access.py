@@ -20,14 +20,15 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
 from provisioning import conditions, executor, workqueue
-from provisioning.backends.base import ClusterBackend
+from provisioning.backends.base import CanSleep, ClusterBackend
 from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
 from provisioning.backends.engine.client import NodeClient
 from provisioning.domain.cells import cell_of, is_majority_of_each_cell
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.revocations import has_token_version
-from provisioning.domain.spec import Lifecycle, ObservedCluster
+from provisioning.domain.sleep import MAX_WAKE_SECONDS
+from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.models import Cluster, Operation
 from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine
 from provisioning.selectors.desired_state import desired_of
@@ -42,6 +43,7 @@ logger = logging.getLogger(__package__)
 
 BATCH = 16
 RETRY_AFTER = timedelta(seconds=10)
+WAKING_RETRY_AFTER = timedelta(seconds=1)
 # The attempts never end, because a node that Flowplane cannot reach may still take clients.
 FAST_RETRIES_FOR = timedelta(hours=1)
 SLOW_RETRY_AFTER = timedelta(minutes=1)
@@ -75,15 +77,22 @@ def deliver_due() -> None:
             for row in rows:
                 revocations = list_revocations(row.audience_id)
                 node_ids = _list_receiving_nodes(row)
-                sent.append({node_id: pool.submit(_deliver, row, node_id, revocations) for node_id in node_ids})
+                sleeper = desired_of(row, lifecycle=Lifecycle.RUNNING) if _may_be_asleep(row) else None
+                sent.append(
+                    {node_id: pool.submit(_deliver, row, node_id, revocations, sleeper) for node_id in node_ids}
+                )
         now = database_now()
         for row, outcomes in zip(rows, sent, strict=True):
             told = [node_id for node_id, outcome in outcomes.items() if not outcome.exception()]
             is_delivered = len(told) == len(outcomes) or _will_others_learn(row, told)
             _record_delivery(row, now, has_failed=not is_delivered)
-            # A reconciliation wakes a sleeper, and then sends it what it lacks.
-            if (row.sleeps_when_unused and not is_delivered) or _is_revoking_access(row):
+            if _is_revoking_access(row):
                 workqueue.enqueue(row.pk)
+
+
+def _may_be_asleep(row: Cluster) -> bool:
+    """The row may not show yet that the cluster has fallen asleep."""
+    return row.lifecycle == Lifecycle.RUNNING and (row.is_asleep or (row.sleeps_when_unused and not row.sleep_obstacle))
 
 
 def _will_others_learn(row: Cluster, told: Sequence[int]) -> bool:
@@ -114,7 +123,9 @@ def _record_delivery(row: Cluster, now: datetime, *, has_failed: bool) -> None:
     is_overdue = False
     if since is not None and row.lifecycle == Lifecycle.RUNNING:
         logger.warning("a revocation has not reached every node yet", extra={"cluster_id": row.pk})
-        if now - since < FAST_RETRIES_FOR:
+        if _may_be_asleep(row) and (now - since).total_seconds() < MAX_WAKE_SECONDS:
+            due_at = now + WAKING_RETRY_AFTER
+        elif now - since < FAST_RETRIES_FOR:
             due_at = now + RETRY_AFTER
         else:
             due_at = now + SLOW_RETRY_AFTER
@@ -141,9 +152,17 @@ def _reach(backend: ClusterBackend, row: Cluster, node_id: int) -> NodeClient:
     return backend.reach_node(row.pk, node_id, cell_of(row.size, node_id))
 
 
-def _deliver(row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]]) -> None:
+def _deliver(
+    row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]], sleeper: DesiredCluster | None
+) -> None:
     backend = executor.backend_of(row.region_id, row.region.backend)
-    send_revocations(_reach(backend, row, node_id), revocations)
+    try:
+        send_revocations(_reach(backend, row, node_id), revocations)
+    except Temporary:
+        # Otherwise the revoked token's holder could wake it, and be served before it is told.
+        if sleeper is not None and isinstance(backend, CanSleep):
+            backend.wake(sleeper, fencing_token=row.fencing_token)
+        raise
 
 
 def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 from dataclasses import replace
+from datetime import timedelta
 
 from common.errors import Permanent, Temporary
 from flowplane_shared.sleep import SleepPhase
@@ -20,12 +21,15 @@ from provisioning.domain.spec import ObservedCluster
 from provisioning.planner import Action, SleepAction, StopEngine, Wait
 from provisioning.reconciler import delays, engine_access, metering, results
 from provisioning.services import ReconcileResult
+from provisioning.services.maintenance.waves.members import find_end_of_observation
 from provisioning.services.operator.sanctions import use
 from provisioning.services.stores import cluster_keys
 
 logger = logging.getLogger(__package__)
 
 WAKING = "The cluster is waking up."
+# A fleet upgrade that nobody continues must not keep its members awake for ever.
+_WAVE_PATIENCE = timedelta(days=1)
 
 
 def advance(
@@ -38,18 +42,33 @@ def advance(
     if policy.waiting_reason(inputs.situation) and not lacks_revocation:
         return None
     is_needed = bool(action or inputs.open_operation_id or inputs.side_operations or lacks_revocation)
+    is_needed = is_needed or _is_needed_by_wave(inputs, backend, observed)
     match planner.plan_sleep(inputs.desired, observed, is_needed=is_needed):
         case SleepAction.SEND_SETTING:
             _send_setting(inputs, backend)
         case SleepAction.WAKE if isinstance(backend, CanSleep):
             backend.wake(inputs.desired, fencing_token=row.fencing_token)
             return _wait_for_wake(inputs, observed, action)
+        case SleepAction.SLEEP if row.asleep_since and observed.sleep.is_used:
+            # The node forgets its use when it sleeps, so the end of its earlier sleep is recorded first.
+            return ReconcileResult(observed, None, due_in_seconds=0.0)
         case SleepAction.SLEEP if isinstance(backend, CanSleep):
             _collect(inputs, backend, observed)
             if backend.sleep(inputs.desired, fencing_token=row.fencing_token):
                 return results.converged(inputs, replace(observed, sleep=sleep.ObservedSleep(SleepPhase.ASLEEP)))
             return ReconcileResult(observed, None, due_in_seconds=delays.UNWATCHED_SECONDS)
     return None
+
+
+def _is_needed_by_wave(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> bool:
+    """A fleet upgrade reads a member's figures at the end of its observation. A sleep would reset its failures."""
+    is_ready = observed.sleep.phase is SleepPhase.READY and observed.can_sleep
+    if not is_ready and not observed.sleep.is_away:
+        return False
+    end = find_end_of_observation(inputs.row)
+    if end is None or inputs.now > end + _WAVE_PATIENCE:
+        return False
+    return end <= inputs.now or (is_ready and bool(backend.read_figures(inputs.row.pk, 0).failed_commands))
 
 
 def _send_setting(inputs: read.ReconcileInput, backend: ClusterBackend) -> None:

@@ -16,9 +16,9 @@ from provisioning.backends.local.layout import NODE_PREFIX, RESERVATION, Cluster
 from provisioning.backends.local.memory import read_available_mib
 from provisioning.backends.local.ports import ClusterPorts, complete_ports, read_ports, require_free
 from provisioning.backends.local.process import BYTES_PER_MIB, ProcessId
-from provisioning.backends.local.record import find_running
+from provisioning.backends.local.record import EngineRecord, find_running
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.backends.local.sleep import find_phase
+from provisioning.backends.local.sleep import find_phase, may_sleep
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, RegionUnreachable
@@ -28,8 +28,6 @@ DISK_WATERMARK_MIB = 512
 # An engine has a few hundred data files. Files beyond the limit are not counted, which keeps more disk free.
 MAX_COUNTED_FILES = 5000
 BLOCK_BYTES = 512
-# This share of the sleepers' sizes stays free for those that wake. Only a cluster that has run before may take it.
-SLEEPER_SHARE = 0.05
 
 
 def check_capacity(
@@ -48,9 +46,9 @@ def check_capacity(
     # What is reserved is not checked again: the nodes were stopped on that promise.
     needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
     if needed_mib > held_mib:
-        _require_memory(
-            needed_mib, region, settings.memory_budget_mib, freed_mib=held_mib, is_restart=desired.requires_data
-        )
+        # A wake is never refused, so woken clusters may exceed the budget. That must not keep another one down.
+        is_restart = not desired.sleeps_when_unused and all(map(_has_crashed, starting))
+        _require_memory(needed_mib, region, settings, freed_mib=held_mib, is_restart=is_restart)
     if desired.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region)
@@ -67,6 +65,13 @@ def check_capacity(
     return ports
 
 
+def _has_crashed(node: NodeFolder) -> bool:
+    with suppress(RegionUnreachable):
+        record = EngineRecord.read(node)
+        return record is not None and not record.was_exit_requested(node)
+    return False
+
+
 def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings) -> None:
     """Hold memory, disk and ports for the desired nodes, and for going back. Needs the capacity lock.
 
@@ -79,7 +84,7 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
     needed_mib = sum(max(running.get(node_id, 0), wanted.get(node_id, 0)) for node_id in {*running, *wanted})
     own_mib = sum(running.values()) + _held_mib(cluster.path, region)
     if needed_mib > own_mib:
-        _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=own_mib)
+        _require_memory(needed_mib, region, settings, freed_mib=own_mib)
     own_disk_mib = _disk_per_node(cluster.ports)
     nodes = {*cluster.nodes(), *map(cluster.node, desired.node_ids)}
     if desired.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
@@ -152,7 +157,7 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
     former, successor = region.folders(desired.cluster_id)
     freed_mib = sum(mib for mib, _ in _memory_reservations(region, within=former.path))
     needed_mib = desired.size.nodes * desired.size.memory_mib
-    _require_memory(needed_mib, region, settings.memory_budget_mib, freed_mib=freed_mib)
+    _require_memory(needed_mib, region, settings, freed_mib=freed_mib)
     _require_disk(desired, map(successor.node, desired.node_ids), region)
     # The new engine inherits one block of ports. A replicated log needs more.
     if (inherited := read_ports(successor.ports) or read_ports(former.ports)) is not None:
@@ -160,9 +165,10 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
 
 
 def _require_memory(
-    needed_mib: int, region: RegionFolder, budget_mib: int | None, *, freed_mib: int = 0, is_restart: bool = False
+    needed_mib: int, region: RegionFolder, settings: LocalSettings, *, freed_mib: int = 0, is_restart: bool = False
 ) -> None:
-    reserved = list(_memory_reservations(region, sleeper_share=0 if is_restart else SLEEPER_SHARE))
+    reserved = list(_memory_reservations(region, sleeper_share=settings.sleeper_percent / 100, is_restart=is_restart))
+    budget_mib = settings.memory_budget_mib
     if budget_mib is None:
         free_mib = read_available_mib() - sum(max(0, mib - process.resident_mib()) for mib, process in reserved)
     else:
@@ -179,7 +185,7 @@ def _require_memory(
 
 
 def _memory_reservations(
-    region: RegionFolder, *, within: Path | None = None, sleeper_share: float = 1
+    region: RegionFolder, *, within: Path | None = None, sleeper_share: float = 1, is_restart: bool = False
 ) -> Iterator[tuple[int, ProcessId]]:
     """Yield the reserved MiB and the id of each running process, in the whole region or `within` one folder."""
     for path in region.state_files("engine.json"):
@@ -188,6 +194,8 @@ def _memory_reservations(
             record = read_json(path)
             process = ProcessId.from_record(record)
             if process is not None and process.is_alive() and path.is_relative_to(within or region.path):
+                if is_restart and may_sleep(path.parent / "data"):
+                    continue
                 is_asleep = find_phase(path.parent / "data", process) is SleepPhase.ASLEEP
                 yield round(int(record["memory_mib"]) * (sleeper_share if is_asleep else 1)), process
 

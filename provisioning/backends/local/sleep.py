@@ -7,7 +7,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from flowplane_shared.sleep import ASLEEP_FILE, WAKING_FILE, SleepPhase
+from flowplane_shared.sleep import ASLEEP_FILE, RECORD_FILE, WAKING_FILE, SleepPhase
 from provisioning.backends.local.files import read_json
 from provisioning.backends.local.ports import LOOPBACK
 from provisioning.backends.local.process import ProcessId
@@ -30,6 +30,13 @@ def find_phase(data: Path, process: ProcessId) -> SleepPhase | None:
             if name == WAKING_FILE and abs(time.time() - (data / name).stat().st_ctime) < MAX_WAKE_SECONDS:
                 return SleepPhase.WAKING
     return None
+
+
+def may_sleep(data: Path) -> bool:
+    """Return whether the node has been told that it may sleep."""
+    with suppress(RegionUnreachable):
+        return bool(read_json(data / RECORD_FILE).get("doze_seconds"))
+    return False
 
 
 def wake_node(data: Path, port: int) -> None:

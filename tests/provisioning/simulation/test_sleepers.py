@@ -6,6 +6,7 @@ from billing.models import InstanceGap, UsageSpan
 from provisioning import services
 from provisioning.models import Cluster, ClusterReading, ClusterUse, Region
 from provisioning.monitoring import readings
+from provisioning.reconciler import engine_access
 from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
 from tests.provisioning.simulation.histories import let_sleep, run_history_of_sleeper, start_sleeper
@@ -118,3 +119,27 @@ def test_the_regular_checks_neither_wake_nor_misjudge_it(world, has_work):
     assert (is_known, world.engine.wakes) == (True, 0)
     assert (ClusterUse.objects.get(cluster=world.cluster_id).used_at == now) == has_work
     assert not ClusterReading.objects.filter(cluster=world.cluster_id)
+
+
+def test_a_use_that_flowplane_has_missed_begins_a_new_sleep(world, judge):
+    world.has_clients = True
+    world.stop_flowplane(5)
+    world.stop_flowplane(5)
+    world.has_clients = False
+    used_at = database_now()
+    world.stop_flowplane(HOUR)
+
+    world.run(10)
+
+    assert world.row.asleep_since > used_at
+
+
+def test_the_clock_process_wakes_it_for_a_revocation_without_a_worker(world, judge):
+    audience = world.row.audience
+    services.revoke_access(actor=world.actor, cluster_id=world.cluster_id)
+
+    for _ in range(2):
+        world.stop_flowplane(2)
+        engine_access.deliver_due()
+
+    assert not world.engine.nodes[0].accepts(audience.token_version, audience.revocation_number)

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from flowplane_engine.protocol.duties import Visit
 from flowplane_engine.support.files import write_durably
+from flowplane_shared.sleep import RECORD_FILE
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-_FILE: Final = "sleep.json"
 
 
 class SleepRecord(msgspec.Struct):
@@ -42,9 +41,9 @@ class SleepRecord(msgspec.Struct):
     def read(cls, data: Path) -> SleepRecord:
         """Return a data folder's record. Without one, the node stays awake until it is told otherwise."""
         with suppress(OSError, ValueError, msgspec.MsgspecError):
-            return msgspec.json.decode((data / _FILE).read_bytes(), type=cls)
+            return msgspec.json.decode((data / RECORD_FILE).read_bytes(), type=cls)
         return cls()
 
     def write(self, data: Path) -> None:
         """Store the record. Raises `OSError`."""
-        write_durably(data / _FILE, msgspec.json.encode(self))
+        write_durably(data / RECORD_FILE, msgspec.json.encode(self))

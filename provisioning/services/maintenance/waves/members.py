@@ -77,6 +77,13 @@ def review_members(upgrade: FleetUpgrade, now: datetime) -> None:
     _enqueue([row for row in rows if row.status == MemberStatus.OBSERVED and row.detail != UNOBSERVED], now)
 
 
+def find_end_of_observation(cluster: Cluster) -> datetime | None:
+    """Return from when a fleet upgrade needs the cluster's figures, or None unless one observes it."""
+    members = WaveMember.objects.filter(_IS_UPGRADED, cluster=cluster, status=MemberStatus.OBSERVED)
+    rows = members.select_related("upgrade").annotate(since=_FACTS["since"])
+    return max(map(_end_of, rows), default=None)
+
+
 def save_members(rows: Sequence[WaveMember], *fields: str) -> None:
     """Save these fields of many members. An upsert, because `bulk_update` takes quadratic time."""
     WaveMember.objects.bulk_create(rows, update_conflicts=True, unique_fields=["id"], update_fields=fields)

@@ -8,6 +8,7 @@ import pytest
 from provisioning.backends.engine.node import Node
 from provisioning.backends.local import sleep
 from provisioning.backends.local.record import find_running
+from provisioning.backends.local.stopping import kill_node
 from provisioning.errors import NoCapacity
 from tests.provisioning.backends.conftest import SMALL, local_region
 from tests.provisioning.backends.contract_harnesses import LocalEngineHarness, new_cluster, reconcile_fully
@@ -48,3 +49,15 @@ def test_a_wake_that_does_not_happen_becomes_an_outage(harness, sleeper, monkeyp
 
     assert (waking.available, waking.sleep.phase) == (True, "waking")
     assert not harness.backend.observe(sleeper).available
+
+
+def test_a_woken_cluster_does_not_keep_a_crashed_one_down(harness, sleeper):
+    with new_cluster(harness) as other:
+        harness.backend.start(other, other.node_ids, fencing_token=harness.next_token())
+        harness.backend.wake(sleeper, fencing_token=harness.next_token())
+        kill_node(harness.region.cluster(other.cluster_id).node(0))
+        backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib + 32)
+
+        backend.start(other, other.node_ids, fencing_token=harness.next_token())
+
+        assert backend.observe(other).running
