@@ -88,7 +88,8 @@ def measure_timers(program: str, folder: Path) -> Figure:
     """Let sleepers wake for timers that are due together. No client calls, and no control plane runs."""
     with ExitStack() as stack, ThreadPoolExecutor(SLEEPERS) as pool:
         nodes = [stack.enter_context(RunningNode([program], folder / f"sleeper-{it}")) for it in range(SLEEPERS)]
-        due_at = int(time.time()) + 11 * SLEEPERS_DOZE_SECONDS
+        # On a busy machine, the deployments alone take minutes.
+        due_at = int(time.time()) + 16 * SLEEPERS_DOZE_SECONDS
         date = f"<timeDate>{datetime.fromtimestamp(due_at, UTC).isoformat()}</timeDate>".encode()
         for node in nodes:
             node.deploy(model("waiting", ONE_TASK, has_timer=True).replace(b"<timeDuration>PT1S</timeDuration>", date))
