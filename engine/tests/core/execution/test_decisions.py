@@ -54,7 +54,8 @@ def test_a_missing_or_failing_decision_is_an_incident_that_can_be_resolved():
 
 @pytest.mark.product
 def test_many_evaluations_of_a_large_table_let_other_commands_in_between():
-    rules = [[str(number), "1"] for number in range(2000)]
+    # No index can serve these conditions.
+    rules = [[f"? - {number} = 0", "1"] for number in range(2000)]
     again = [decision_task(f"rate-{number}", "large") for number in range(100)]
     large = decisions(decision("large", table(["x"], ["y"], *rules)))
     # Each check reads the table twice more.
