@@ -15,6 +15,8 @@ from tests.view.scenario import ViewScenario
 pytestmark = pytest.mark.product
 MAX_BYTES = 2**20
 OTHER = b.process(b.start(), PAY, process_id="other")
+# Equal values are stored once, so each call gets its own.
+CALLS = b.call("call", "other", inputs={"text": "=text + string(loopCounter)"}, loop=each())
 BUSY = b.task("busy", inputs={"copy": "=text"}, loop=each(sequential=True))
 
 
@@ -58,7 +60,7 @@ def test_a_long_timeline_loses_its_middle_but_nothing_that_a_compensation_needs(
 
 
 def test_a_large_tree_stays_whole_while_it_runs_and_goes_first_afterwards():
-    scenario, key = run(b.call("call", "other", loop=each()), items=50, text=60_000)
+    scenario, key = run(CALLS, items=50, text=60_000)
     assert scenario.ask("instances", root=key)["total"] == 51
 
     scenario.do(scenario.engine.cancel_instance, key)
@@ -81,7 +83,7 @@ def test_an_export_that_has_not_sent_the_omitted_steps_counts_the_loss(journal):
 
 
 def test_many_cancelled_runs_of_a_faulty_model_evict_nothing():
-    faulty = b.process(b.start(), b.call("call", "other", loop=each()))
+    faulty = b.process(b.start(), CALLS)
     scenario = ViewScenario(OTHER, faulty, settings=ViewSettings("no/folder", 10 * MAX_BYTES))
     for _ in range(50):
         scenario.start(process_id="other")

@@ -86,6 +86,7 @@ def test_the_counts_equal_a_count_from_scratch(drawn, data):
         for origin, (key, time, rank, activity, system) in enumerate(drawn)
     ]
     database = sqlite3.connect(":memory:", isolation_level=None)
+    database.execute("ATTACH ':memory:' AS notes")
     create_tables(database)
     cases, present, changed_at = Cases(database, MONITOR), set(), {}
     for now in range(1, data.draw(st.integers(2, 8))):
