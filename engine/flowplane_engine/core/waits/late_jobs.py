@@ -8,9 +8,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.tables.instances import Job, Timer
-from flowplane_engine.core.waits.rivals import is_disruptive
+from flowplane_engine.core.waits.rivals import Receiver, is_disruptive
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Element
 
@@ -18,18 +19,26 @@ if TYPE_CHECKING:
 _MAX_BRANCHES: Final = 1000
 
 
-def find_extension(timer: Timer, now: int) -> int:
-    """Return the delay of the jobs that a timer would end, or 0 if it also ends anything that has had its time."""
+def find_extension(state: State, timer: Timer) -> int:
+    """Return the delay of the jobs that a timer would end, or 0 if anything else would win by a later deadline."""
     scope = _find_limited_scope(timer)
     extension = 0
+    other_times: list[int] = []
     for instance in scope.walk() if scope is not None else ():
-        if instance.child_count or not instance.waits or _is_parallel_deadline(instance):
+        waits = instance.waits
+        # An event that is still held at the deadline's turn has missed it.
+        if any(isinstance(it, Receiver) and it.element.is_interrupting and it.key in state.holds for it in waits):
+            return 0
+        if instance.child_count or not waits or _is_parallel_deadline(instance):
             continue
         time, created_at = instance.job_delay or (0, 0)
-        if not (time < timer.due <= created_at <= now and any(isinstance(wait, Job) for wait in instance.waits)):
+        if all(isinstance(wait, Timer) for wait in waits):
+            other_times += (wait.due for wait in waits)
+        elif time < timer.due <= created_at <= state.now and any(isinstance(wait, Job) for wait in waits):
+            extension = max(extension, created_at - time)
+        else:
             return 0
-        extension = max(extension, created_at - time)
-    return extension
+    return extension if all(time > timer.due + extension for time in other_times) else 0
 
 
 def _find_limited_scope(timer: Timer) -> ElementInstance | None:

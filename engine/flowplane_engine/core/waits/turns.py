@@ -118,7 +118,7 @@ class Turns:
                 self._tokens.emit(TimerHeld(timer.key, timer.due))
             return False
         is_late = self._tokens.moments.is_late(timer.due) and not self._is_released(timer)
-        if is_late and (extension := find_extension(timer, state.now)):
+        if is_late and (extension := find_extension(state, timer)):
             self._tokens.emit(TimerRepeated(timer.key, timer.due + extension, timer.repetitions))
             self.dismiss(timer.key)
             return False

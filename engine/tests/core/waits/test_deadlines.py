@@ -712,6 +712,7 @@ def limit_all(*steps):
         pytest.param(limit_all(*_LATE_WORK), 20, id="a scope"),
         pytest.param(limit_all(*_TWO_JOBS), 20, id="two jobs"),
         pytest.param((*_LATE_WORK, _KILL), 20, id="a termination"),
+        pytest.param((*_LATE_WORK, _KILL, ["fork", b.catch("after", b.timer("PT500S"))]), 20, id="a distant timer"),
         pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("after", b.timer("PT30S"))]), 0, id="a later timer"),
         pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("b", B)]), 0, id="a missing message"),
     ],
@@ -748,3 +749,16 @@ def test_an_event_in_time_beside_a_late_job_lets_their_scope_complete(event, bef
     cluster.do(AWAY, "complete_job", *cluster.leaders[AWAY].state.ready_jobs["work"])
 
     assert cluster.path[-3:] == ["work", "all", "process"]
+
+
+def test_a_message_that_has_missed_a_deadline_does_not_interrupt_a_late_job():
+    cluster, _ = begin(model(b.catch("pause", DEADLINE), *limit_all(*_LATE_WORK, [b.boundary("stop", "work", B)])))
+    cluster.down = {AWAY}
+    cluster.run(60)
+    cluster.publish("B", KEY, ttl=600)
+    cluster.run(10)
+
+    cluster.recover()
+
+    assert "stop" not in cluster.path
+    assert "all-late" in cluster.path
