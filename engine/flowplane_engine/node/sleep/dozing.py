@@ -300,6 +300,11 @@ class Dozer:
 
     async def _try_to_doze(self) -> None:
         record = self.record
+        timer_in = self._to_wall(self._node.find_next_due()) - time.time()
+        if not record.is_used and timer_in < schedule.SLEEP_MINUTES * self.minute:
+            # It has woken early for this timer, so that a region's log servers and views do not all start at midnight.
+            self._obstacle = Obstacle.TIMER
+            return
         self.duty = await self._ask_view()
         if self.duty.obstacle:
             self._obstacle = self.duty.obstacle

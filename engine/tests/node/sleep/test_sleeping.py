@@ -60,6 +60,7 @@ def test_a_timer_wakes_the_node(node):
 
     node.wait_until(lambda: node.status()["is_used"])
 
+    assert "doze_ended" not in node.errors.partition("sleep_began")[2]
     with node.client() as client:
         assert [job["processInstanceKey"] for job in client.take_jobs("pay")] == [key]
 
