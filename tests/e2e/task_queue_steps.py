@@ -50,6 +50,7 @@ def leave_a_task_unfinished(ada, checker):
     fields = [
         {"type": "textfield", "key": "note", "label": "Note"},
         {"type": "filepicker", "key": "scan", "label": "Scan"},
+        DAY,
     ]
     ada.call("instances", definition_key=ada.deploy(write_model("unfinished", schema=write_form(fields))))
     task = ada.open_newest_task()
@@ -58,6 +59,11 @@ def leave_a_task_unfinished(ada, checker):
     page.get_by_label("New comment").fill("Waiting for the supplier")
     page.get_by_role("button", name="Add comment").click()
     expect(page.locator("#comments .said")).to_have_text("Waiting for the supplier")
+    day = ada.form.get_by_label("Day", exact=True)
+    day.fill("2030-02")
+    page.get_by_role("link", name="Save for later").press("Enter")
+    expect(page.get_by_text("except for an incomplete date")).to_be_visible()
+    day.fill("2030-02-03")
     page.get_by_role("button", name="Postpone task").click()
     expect(page.get_by_text("1 task postponed.")).to_be_visible()
 
@@ -81,4 +87,5 @@ def leave_a_task_unfinished(ada, checker):
     page.wait_for_url("**/tasks")
     values = {it["name"]: it["value"] for it in ada.call(f"{task}/form")["variables"]}
     assert values["note"] == '"Whole"'
+    assert values["day"] == '"2030-02-03"'
     assert "scan.txt" in values["scan"]

@@ -14,17 +14,20 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
     return new URLSearchParams({ form_data: entries, revision });
   };
 
-  const send = async () => {
-    if (!isUnsaved()) return true;
+  // Returns whether the cluster has everything that the form shows.
+  const send = async (isLeaving) => {
+    if (!isLeaving && !isUnsaved()) return true;
     try {
-      const hasFiles = await collect();
-      const sent = entries;
-      ({ revision } = await post(status.dataset.address, writeBody()));
-      saved = sent;
+      const omitted = await collect(isLeaving);
+      if (isUnsaved()) {
+        const sent = entries;
+        ({ revision } = await post(status.dataset.address, writeBody()));
+        saved = sent;
+      }
       if (isClosed()) return true;
       keep(entries === saved ? { saved, form: undefined } : { saved });
-      if (entries === saved) status.textContent = hasFiles ? "Entries saved" : "Entries saved, except for a file";
-      return hasFiles;
+      if (entries === saved) status.textContent = omitted ? `Entries saved, except for ${omitted}` : "Entries saved";
+      return !omitted;
     } catch (error) {
       if (isClosed()) return true;
       status.textContent = "Entries not saved";
@@ -34,7 +37,7 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
   };
   // Each request needs the revision that the one before it has made.
   let saving = Promise.resolve();
-  const save = () => (saving = saving.then(send));
+  const save = (isLeaving) => (saving = saving.then(() => send(isLeaving)));
 
   // Looking at an unassigned task must leave nothing in it, so only the assignee's entries are saved unasked.
   const isAutomatic = status && "automatic" in status.dataset;
@@ -52,15 +55,21 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
 
   // A second click goes on without the entries, so that a task whose entries cannot be saved can still be handed over.
   let attempted;
+  let isWaiting = false;
   document.addEventListener("click", async (event) => {
     const control = event.target.closest("a, button");
-    if (!control?.closest("[data-saves-first]") || !isUnsaved()) return;
-    if (attempted === entries && !control.matches("[data-saves-first]")) return;
+    const staysHere = event.ctrlKey || event.metaKey || event.shiftKey || control?.closest(".files");
+    if (!status || staysHere || !control?.closest("[data-saves-first]") || attempted === entries) return;
     event.preventDefault();
-    const isSaved = await save();
+    if (isWaiting) return;
+    isWaiting = true;
+    const isSaved = await save(true);
+    isWaiting = false;
     attempted = entries;
     if (isSaved) control.click();
     else status.scrollIntoView({ block: "center" });
+    // "Save for later" never leaves without the entries.
+    if (isSaved || control.matches("[data-saves-first]")) attempted = undefined;
   });
   document.getElementById("discard-draft")?.addEventListener("submit", () => {
     entries = saved;

@@ -11,6 +11,7 @@
   });
   const escape = (text) => String(text).replace(/[^\w ]/gu, (it) => `&#${it.codePointAt(0)};`);
   let form;
+  let inputs;
 
   // form-js fetches documents itself, which this frame cannot.
   const documentEndpointBuilder = ["value", { buildUrl: (it) => `document:${encodeURIComponent(it.documentId)}` }];
@@ -81,15 +82,15 @@
     validator.validateFieldInstance = (it, value) => (written.has(fields.get(it.id)?.key) ? validate(it, value) : []);
   };
 
-  const refuseUnreadable = (inputs) => {
+  const refuseUnreadable = (kind) => {
     const validator = form.get("validator");
     const validate = validator.validateFieldInstance.bind(validator);
     validator.validateFieldInstance = (it, value) => {
-      const problems = inputs.listProblems(it, value);
+      const problems = kind.listProblems(it, value);
       return problems.length ? problems : validate(it, value);
     };
     const submit = form.submit.bind(form);
-    form.submit = () => inputs.finishTyping().then(submit);
+    form.submit = () => kind.finishTyping().then(submit);
   };
 
   const show = async ({ schema: text, variables, draft, isReadOnly }) => {
@@ -97,7 +98,7 @@
     const stored = formValues.markRows(schema, formValues.parse(variables));
     const properties = { readOnly: isReadOnly, ariaLabel: "Fields" };
     form = new Form({ container, properties, debounce: false, additionalModules: [{ documentEndpointBuilder }] });
-    const inputs = [createFormInputs(form), createFormChoices(form)];
+    inputs = [createFormInputs(form), createFormChoices(form)];
     for (const [{ config }, it] of [...replacements, ...inputs.flatMap((kind) => kind.replacements)]) {
       form.get("formFields").register(config.type, Object.assign(it, { config }));
     }
@@ -130,13 +131,21 @@
     tell("shown");
   };
 
+  // Returns what a draft would lack. The text of a number is data even if it is unreadable, so no value is passed.
+  const collect = async (isLeaving) => {
+    if (isLeaving) await Promise.all(inputs.map((kind) => kind.finishTyping()));
+    if (!await finishUploads(form._getState().data)) return "a file";
+    const fields = form.get("formFieldInstanceRegistry").getAllKeyed();
+    return fields.some((it) => inputs.some((kind) => kind.listProblems(it, null).length)) ? "an incomplete date or choice" : "";
+  };
+
   addEventListener("message", async ({ source, data }) => {
     if (source !== parent) return;
     if (data.type === "theme") document.documentElement.dataset.theme = data.theme;
     try {
       if (data.type === "show") await show(data);
       if (data.type === "submit") await form.submit();
-      if (data.type === "collect") tell("collected", { isUploaded: await finishUploads(form._getState().data) });
+      if (data.type === "collect") tell("collected", { omitted: await collect(data.isLeaving) });
     } catch (error) {
       tell("failed", { reason: error.message });
     }

@@ -111,11 +111,11 @@
     else if ("shown" in host.dataset) tell("submit");
   });
 
-  // Resolves to whether all chosen files are uploaded, after the frame has reported their references.
-  const collect = () => new Promise((resolve) => {
-    if (!("shown" in host.dataset)) return resolve(true);
-    handlers.set("collected", ({ isUploaded }) => resolve(isUploaded));
-    return tell("collect");
+  // Resolves to what a draft would lack, after the frame has uploaded the chosen files and reported its entries.
+  const collect = (isLeaving) => new Promise((resolve) => {
+    if (!("shown" in host.dataset)) return resolve("");
+    handlers.set("collected", ({ omitted }) => resolve(omitted));
+    return tell("collect", { isLeaving });
   });
   const drafts = createFormDrafts({ host, kept: draft, keep, post, collect, explain, isClosed: () => isSending || hasEnded });
 
