@@ -30,7 +30,7 @@ from provisioning.workflows.earlier_releases import (
 )
 from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter
-from provisioning.workflows.reads import query
+from provisioning.workflows.reads import check_not_inherited, query
 from provisioning.workflows.task_people import check_assignee
 from tenants import audit
 from tenants.actor import Actor
@@ -95,6 +95,8 @@ def change(
         check_members(cluster, route.body, content)
         clear = make_task_mover(actor, cluster).clear
         content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"], clear)
+    if operation == "add_task_comment":
+        check_not_inherited(actor, cluster, quote(str(name), safe="", errors="replace"))
     if operation == "delete_erasure":
         _check_no_backup_has(actor, cluster, str(name))
     return _run(

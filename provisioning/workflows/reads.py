@@ -38,6 +38,8 @@ def query(
     route = find_read_route(path)
     actor.require(Permission.TASKS_WORK if route.is_about_tasks else Permission.WORKFLOWS_READ)
     check_filter(cluster.situation.release, parameters or {}, route.query)
+    if route.id == "get_task_document":
+        check_not_inherited(actor, cluster, path.split("/")[1])
     encoded = urlencode(parameters or {}, doseq=True, errors="replace")
     response = send(
         actor,
@@ -56,3 +58,9 @@ def query(
     if route.id == "get_task_form":
         name_authors(actor, [it for it in (*response.get("comments", ()), response.get("draft")) if it])
     return add_backups(actor, cluster, response) if route.path.startswith("erasures") else response
+
+
+def check_not_inherited(actor: Actor, cluster: ClusterDetail, quoted_key: str) -> None:
+    """Raise `NotFound` if an earlier holder of the actor's address has done this task. The cluster cannot tell."""
+    if Permission.TASKS_MANAGE not in actor.permissions:
+        query(actor, cluster, f"tasks/{quoted_key}")

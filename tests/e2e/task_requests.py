@@ -47,7 +47,7 @@ def _comment_and_postpone(view, customer, pages, task, text):
     view.expect(400, "PUT", f"{task}/draft", {"form_data": json.dumps({text: text})})
     view.expect(200, "PUT", f"{task}/draft", {"form_data": "{}"})
     assert text in customer.page(pages + task)
-    view.expect(204, "DELETE", f"{task}/draft")
+    view.expect(204, "POST", f"{task}/draft-deletion", {})
     assert customer.post_form(f"{pages}{task}/draft", discard="")
     key = task.removeprefix("tasks/")
     choice = urlencode({"key": key, "title": text, "assignee": customer.api("GET", "/me")["label"]})

@@ -71,7 +71,8 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
     // "Save for later" never leaves without the entries.
     if (isSaved || control.matches("[data-saves-first]")) attempted = undefined;
   });
-  document.getElementById("discard-draft")?.addEventListener("submit", () => {
+  document.getElementById("discard-draft")?.addEventListener("submit", ({ target }) => {
+    target.elements.revision.value = revision;
     entries = saved;
     keep(null);
   });

@@ -24,6 +24,11 @@ _NEXT_LISTS = {
     "groups": ("groups", "waiting"),
     "unassigned": ("unassigned",),
 }
+_TOO_LONG = "This list is too long to find your next task in it. Narrow it down, or claim a task yourself."
+
+
+class _ListTooLong(Exception):
+    """Only a part of the list was searched, so a task may still wait in it."""
 
 
 @require_POST
@@ -31,7 +36,12 @@ _NEXT_LISTS = {
 def task_next(page: ViewPage) -> HttpResponse:
     """Begin to work through a list."""
     wanted = {"list": "mine"} | read_filter(page)
-    if found := _claim_next(page, wanted, ""):
+    try:
+        found = _claim_next(page, wanted, "")
+    except _ListTooLong:
+        messages.warning(page.request, _TOO_LONG)
+        return redirect(link_origin(page, wanted))
+    if found:
         return redirect(page.url("task", found["key"], **wanted))
     messages.info(page.request, "No task in this list waits for you or one of your groups.")
     return redirect(link_origin(page, wanted))
@@ -42,6 +52,9 @@ def open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpRes
     wanted = {"list": "mine"} | origin
     try:
         found = _claim_next(page, wanted, str(completed))
+    except _ListTooLong:
+        messages.warning(page.request, f"Task completed. {_TOO_LONG}")
+        return redirect(link_origin(page, origin))
     except ControlPlaneError:
         messages.success(page.request, "Task completed. The next one could not be looked up.")
         return redirect(link_origin(page, origin))
@@ -69,21 +82,27 @@ def _list_own(page: ViewPage, wanted: dict[str, str]) -> Iterator[Json]:
     if wanted.get("postponed") != "yes":
         wanted = wanted | {"postponed": "no"}
     as_worker = replace(page, actor=replace(page.actor, permissions=page.actor.permissions - {Permission.TASKS_MANAGE}))
-    for name in _NEXT_LISTS.get(wanted["list"], ("waiting",)):
-        yield from _list_tasks(as_worker, wanted | {"list": name}, columns)
+    *first, last = _NEXT_LISTS.get(wanted["list"], ("waiting",))
+    for name in first:
+        yield from _list_tasks(as_worker, wanted | {"list": name}, columns, is_last=False)
+    yield from _list_tasks(as_worker, wanted | {"list": last}, columns)
     if Permission.TASKS_MANAGE in page.actor.permissions:
         unassigned = _list_tasks(page, wanted | {"list": "unassigned"}, columns)
         yield from (it for it in unassigned if not it["candidate_groups"] and not it["candidate_users"])
 
 
-def _list_tasks(page: ViewPage, wanted: dict[str, str], columns: list[str]) -> Iterator[Json]:
+def _list_tasks(page: ViewPage, wanted: dict[str, str], columns: list[str], *, is_last: bool = True) -> Iterator[Json]:
     """Yield the tasks of the first pages. Colleagues may have claimed a whole page a moment ago."""
     cursor = ""
     for _ in range(_MAX_PAGES):
         listed = query_tasks(page, wanted, columns, cursor=cursor)
+        if "notice" in listed:
+            raise _ListTooLong
         yield from listed["items"]
         if not (cursor := listed["next_cursor"]):
             return
+    if is_last:
+        raise _ListTooLong
 
 
 def _claim(page: ViewPage, listed: Json) -> bool:

@@ -9,7 +9,7 @@ from django.http import HttpResponse, JsonResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_POST
 
-from common.errors import ControlPlaneError
+from common.errors import Conflict, ControlPlaneError
 from console.workflows.model_forms import answers_script
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.tasks.task_filters import read_origin
@@ -52,8 +52,12 @@ def task_draft(page: ViewPage, key: int) -> HttpResponse:
     """Keep or discard the entries of a task's form."""
     posted = page.request.POST
     if "discard" in posted:
-        page.change("delete_task_draft", key)
-        messages.success(page.request, "The unfinished entries were discarded.")
+        try:
+            page.change("delete_task_draft", key, body={"expected_revision": posted.get("revision", "")})
+        except Conflict:
+            messages.warning(page.request, "Nothing was discarded, because the task has changed. Check it again.")
+        else:
+            messages.success(page.request, "The unfinished entries were discarded.")
         return redirect(page.url("task", key, **read_origin(page)))
     body: Json = {"form_data": posted.get("form_data", ""), "expected_revision": posted.get("revision", "")}
     return JsonResponse({"revision": page.change("save_task_draft", key, body=body)["revision"]})

@@ -92,6 +92,8 @@ def test_the_next_holder_sees_no_done_task(alice, api, directory, old, tasks, ta
     assert tasks_of(old, "done") == set()
     assert api(person(old)).get(f"{tasks}/{key}").status_code == 404
     assert api(person(old)).get(f"{tasks}/{key}/form").status_code == 404
+    assert "earlier holder" in api(person(old)).get(f"{tasks}/{key}/document?id=scan").text
+    assert api(person(old)).post(f"{tasks}/{key}/comments", {"text": "Hi"}, format="json").status_code == 404
 
 
 def test_admins_are_told_what_a_leaver_has_left(alice, api, browser, old, leaver):

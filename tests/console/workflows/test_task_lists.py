@@ -312,3 +312,8 @@ def test_the_engine_1_8_says_what_needs_an_upgrade(browser, api, alice, cluster,
     for address in (f"{tasks}?list=all&search=approve", f"{tasks}/{key}"):
         assert "the engine 1.9.0" in text_of(browser(alice), address)
     assert "1.9.0" in api(alice).post(f"/api/v1{tasks}/{key}/comments", {"text": "Hi"}, format="json").text
+
+
+def test_a_list_that_was_not_read_to_its_end_is_not_called_empty(browser, alice, tasks, monkeypatch):
+    monkeypatch.setattr("console.workflows.tasks.next_task._MAX_PAGES", 0)
+    assert "too long to find your next task" in browser(alice).post(f"{tasks}/next", follow=True).text

@@ -21,10 +21,9 @@ MAX_DRAFT_BYTES: Final = 64 * 1024
 route = Router[ViewRequest](FIRST_TASK_QUEUES, spread=Spread.BY_KEY, scopes=(Scope.WORK_TASKS,), audit_name=None)
 
 
-class NewTaskDraft(Input, kw_only=True):
-    """What has been entered so far. It need not meet the form's rules."""
+class TaskDraftCondition(Input, kw_only=True):
+    """Which draft the caller has seen."""
 
-    form_data: Annotated[str, about("The changed fields, as a JSON object in a string.")]
     expected_revision: (
         Annotated[
             str,
@@ -33,6 +32,12 @@ class NewTaskDraft(Input, kw_only=True):
         ]
         | None
     ) = None
+
+
+class NewTaskDraft(TaskDraftCondition, kw_only=True):
+    """What has been entered so far. It need not meet the form's rules."""
+
+    form_data: Annotated[str, about("The changed fields, as a JSON object in a string.")]
 
 
 class TaskDraft(Authored):
@@ -55,17 +60,16 @@ async def save_task_draft(request: ViewRequest, body: NewTaskDraft) -> TaskDraft
     kept = _find(request)
     if kept and kept.text == body.form_data:
         return _describe(request, kept)
-    if kept and body.expected_revision not in (None, _name_revision(kept)):
-        detail = "Other entries were saved for this task in the meantime. Load the task again to continue with those."
-        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+    _check_revision(kept, body)
     return _describe(request, write_note(request, request.key, NoteKind.DRAFT, body.form_data, kept))
 
 
-@route("DELETE", "tasks/{task_key}/draft", proxy_status=HTTPStatus.NO_CONTENT)
-async def delete_task_draft(request: ViewRequest) -> None:
+@route("POST", "tasks/{task_key}/draft-deletion", proxy_status=HTTPStatus.NO_CONTENT)
+async def delete_task_draft(request: ViewRequest, body: TaskDraftCondition) -> None:
     """Discard the unfinished entries of a task."""
     await read_open_task(request, TaskAction.CHANGE)
     if kept := _find(request):
+        _check_revision(kept, body)
         delete_note(request.database, kept)
 
 
@@ -77,6 +81,12 @@ def read_draft(request: ViewRequest) -> TaskDraft | None:
 
 def _find(request: ViewRequest) -> Note | None:
     return next(iter(list_notes(request.database, request.key, NoteKind.DRAFT)), None)
+
+
+def _check_revision(kept: Note | None, condition: TaskDraftCondition) -> None:
+    if kept and condition.expected_revision not in (None, _name_revision(kept)):
+        detail = "Other entries were saved for this task in the meantime. Load the task again to continue with those."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
 
 
 def _name_revision(note: Note) -> str:

@@ -124,3 +124,10 @@ def test_another_task_that_gets_the_key_after_a_restore_has_no_notes(office, key
     assert open_task(restored, supplier="Other") == key
     copy_rows(office, restored, Origin.BACKUP)
     assert restored.comments(key) == []
+
+
+@pytest.mark.parametrize(("seen", "status", "left"), [("2-1", 409, ["First", "{}"]), ("2-2", 200, ["First"])])
+def test_only_the_entries_that_a_page_has_shown_are_discarded(office, key, seen, status, left):
+    office.act(ADA, "PUT", f"tasks/{key}/draft", form_data="{}")
+    assert office.act(BOSS, "POST", f"tasks/{key}/draft-deletion", expected_revision=seen).status == status
+    assert stored(office) == left
