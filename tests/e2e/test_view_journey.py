@@ -131,7 +131,7 @@ def select_rows(ada, checker, cluster):
 def limit_jobs_and_edit_a_cluster_variable(ada, checker, cluster):
     page = ada.page
     ada.open(f"{cluster}/view/job-limit")
-    page.get_by_label("Job type").fill("call-mainframe")
+    page.get_by_label("Job type", exact=True).fill("call-mainframe")
     page.get_by_label("Concurrent jobs").fill("5")
     checker.check()
     page.get_by_role("button", name="Save limit").click()
