@@ -313,6 +313,10 @@ class Deployments:
             is_camunda7=process.is_camunda7,
             has_job_priorities=process.has_job_priorities,
             copies_collections=passes_collection(process) and self._tokens.can_use_format(OUTAGES_FORMAT),
+            # The clients of an earlier version address its instances by their numeric keys.
+            adopts_correlation_key=process.is_camunda7
+            and bool(process.start_messages)
+            and self._tokens.can_use_format(OUTAGES_FORMAT),
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -329,7 +333,7 @@ class Deployments:
         if not self._state.catalogue.has_had(process.key):
             if process.is_camunda7 or process.has_job_priorities:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
-            if process.copies_collections:
+            if process.copies_collections or process.adopts_correlation_key:
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._check_order(process.key, self._state.latest.get(process.process_id))
             self._tokens.emit(ProcessDeployed(*astuple(process)))

@@ -59,7 +59,7 @@ class ProcessDeployed(Event, tag=1):
     `start_messages` has the names of the messages that start it, each with its start event. A name may come from an
     expression, which must not be evaluated again when the log is read. For `bound`, see `core.flow.bindings`.
     Releases before 1.8.0 ignored job priorities, so their versions lack `has_job_priorities` whatever the file says.
-    Versions from before 1.9.0 lack `copies_collections` in the same way.
+    Versions from before 1.9.0 lack `copies_collections` and `adopts_correlation_key` in the same way.
     """
 
     key: int
@@ -73,6 +73,7 @@ class ProcessDeployed(Event, tag=1):
     is_camunda7: bool = False
     has_job_priorities: bool = False
     copies_collections: bool = False
+    adopts_correlation_key: bool = False
 
 
 class InstanceStarted(Event, tag=2):

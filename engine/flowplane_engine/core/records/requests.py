@@ -28,6 +28,7 @@ class AddProcess(_Request, tag=1):
     is_camunda7: bool = False
     has_job_priorities: bool = False
     copies_collections: bool = False
+    adopts_correlation_key: bool = False
 
 
 class Subscribe(_Request, tag=2, omit_defaults=True):

@@ -147,6 +147,7 @@ class ProcessVersions(Mapping[int, Process]):
         )
         process.resource_name = row.resource_name
         process.copies_collections = row.copies_collections
+        process.adopts_correlation_key = row.adopts_correlation_key
         process.start_messages = row.start_messages
         process.bound = row.bound
         self._compiled[row.key] = process

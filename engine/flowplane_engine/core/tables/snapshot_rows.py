@@ -63,6 +63,7 @@ class ProcessRow(_Row):
     is_camunda7: bool = False
     has_job_priorities: bool = False
     copies_collections: bool = False
+    adopts_correlation_key: bool = False
 
 
 class InstanceRow(_Row):

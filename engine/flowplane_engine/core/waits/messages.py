@@ -308,7 +308,7 @@ class MessageBroker:
         self._mark_received(message, process.id)
         before = len(self._tokens.events)
         # In Camunda 7, the business key is the correlation key of the instance's later messages.
-        business_id = message.correlation_key if process.is_camunda7 else ""
+        business_id = message.correlation_key if process.adopts_correlation_key else ""
         started = self._catcher.start_instance(
             start, message.variables, message.correlation_key, message.traceparent, business_id
         )
