@@ -14,6 +14,8 @@ from provisioning.workflows.reads import query
 from tenants.actor import Actor
 from tenants.roles import Permission
 
+_STALE = "There was another change since the preview. Nothing was undone. Check the new preview."
+
 
 def list_needed(plan: Json) -> list[Permission]:
     """Return the permissions of a plan's operations."""
@@ -43,11 +45,18 @@ def undo_change(
     for permission in list_needed(plan):
         actor.require(permission)
     if preview_id not in ("", plan["preview_id"]):
-        raise Conflict("There was another change since the preview. Nothing was undone. Check the new preview.")
+        raise Conflict(_STALE)
     result = {name: plan[name] for name in ("differences", "warnings", "preview_id")}
     if is_deployment(plan):
-        body = read_replaced(actor, cluster, change_id) | {"dry_run": dry_run}
-        result["preview" if dry_run else "deployment"] = change(actor, cluster, "deploy_models", body=body)
+        body = read_replaced(actor, cluster, change_id)
+        preview = change(actor, cluster, "deploy_models", body=body | {"dry_run": True, "problems_only": not dry_run})
+        if dry_run:
+            return result | {"preview": preview}
+        # The plan's id covers the time up to this dry run, and the engine checks the dry run's id as it deploys.
+        if query(actor, cluster, _locate(change_id))["undo"]["preview_id"] != plan["preview_id"]:
+            raise Conflict(_STALE)
+        body["preview_id"] = preview["preview_id"]
+        result["deployment"] = change(actor, cluster, "deploy_models", body=body)
     elif not dry_run:
         _run_steps(actor, cluster, plan["steps"])
     return result

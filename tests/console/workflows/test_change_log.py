@@ -224,6 +224,18 @@ def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, br
     assert "Too slow" in listed
 
 
+def test_a_deployment_is_undone_by_rest_only_as_previewed(view, view_engine, api, bob):
+    url = f"/api/v1{view}/changes/{view_engine.add_change()}/undo"
+
+    def preview():
+        return {"preview_id": api(bob).post(f"{url}?dry_run=true", {}, format="json").json()["preview_id"]}
+
+    outdated = preview()
+    view_engine.deploy("changed")
+    assert api(bob).post(url, outdated, format="json").status_code == 409
+    assert api(bob).post(url, preview(), format="json").json()["deployment"]["items"][0]["version"] == 4
+
+
 def test_undoing_a_first_deployment_deletes_its_version(call, view, view_engine, browser, bob):
     view_engine.deploy("mistake")
     browser(bob).post(f"{view}/changes/{find_latest(call)['id']}/undo")
