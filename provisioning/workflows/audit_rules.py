@@ -126,6 +126,9 @@ RULES = {
     "dismiss_missed_records": Rule(
         "cluster.source_records_dismissed", "Dismissed the Kafka records that a restore took back", _id_of("source")
     ),
+    "cancel_source_rewind": Rule(
+        "cluster.source_rewind_cancelled", "Stopped a Kafka source from reading records again", _id_of("source")
+    ),
     "delete_source": Rule("cluster.source_deleted", "Removed a Kafka source", _id_of("source")),
     "create_sender_key": Rule("cluster.sender_key_created", "Created a sender key", of_response=_id_of("sender_key")),
     "change_sender_key": Rule("cluster.sender_key_changed", "Changed a sender key", _id_of("sender_key")),

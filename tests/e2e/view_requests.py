@@ -484,6 +484,7 @@ class ViewRequests:
             self.expect(409, "POST", f"{source}/rewind", {"to_backup": True, "preview_id": topic})
             assert topic in self._customer.page(self._address(f"{source}/rewind"))
             self.expect(204, "DELETE", f"{source}/missed-records")
+            self.expect(204, "DELETE", f"{source}/rewind")
             self.expect(204, "DELETE", source)
             assert self.submit(f"sources/{second['id']}/delete")
         self.expect(404, "DELETE", "sources/{source_credentials}")

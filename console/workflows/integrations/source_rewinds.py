@@ -29,8 +29,12 @@ class RewindForm(forms.Form):
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.WORKFLOWS_WRITE)
 def rewind(page: ViewPage, source_id: str) -> HttpResponse:
-    """Preview the target in the URL. Only the button that has the preview's id moves the source."""
+    """Preview the target in the URL. The source goes back only with the preview's id, until somebody cancels that."""
     request = page.request
+    if "cancel" in request.POST:
+        page.change("cancel_source_rewind", source_id)
+        messages.success(request, "The source continues with the records that it has never read.")
+        return redirect(page.url("sources"))
     to_backup = "to_backup" in request.GET
     context: Json = {"source": page.query("sources", source_id), "to_backup": to_backup}
     zone = reader_zone(request)

@@ -24,7 +24,14 @@ NO_SETTINGS = re.compile(
     r"|.*/(try|test|missed-records|cancellation)$"
 )
 # Tests of their own cover these.
-TESTED_APART = {"deploy_models", "delete_resource", "add_sample", "remove_sample", "rewind_source"}
+TESTED_APART = {
+    "deploy_models",
+    "delete_resource",
+    "add_sample",
+    "remove_sample",
+    "rewind_source",
+    "cancel_source_rewind",
+}
 KINDS = set(members_of("LoggedChangeQuery")["kind"]["labels"])
 UNDONE, FINAL = True, False
 

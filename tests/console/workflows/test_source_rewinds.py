@@ -55,7 +55,16 @@ def test_a_member_previews_what_a_source_repeats(orders, tmp_path, browser, api,
         session.post(rewind, {"preview_id": shown.context["preview"]["preview_id"]})
 
         wait_for_source(taken_count=2, filtered_count=4)
-    assert list(AuditEvent.objects.get(action="cluster.source_rewound").changes) == ["source"]
+        session.post(f"{source}/pause")
+        session.post(rewind, {"preview_id": session.get(rewind).context["preview"]["preview_id"]})
+        asyncio.run(send(address, b"paid"))
+        assert "3 records left to read again" in session.get(url).text
+
+        session.post(f"{source}/rewind", {"cancel": "yes"})
+
+        session.post(f"{source}/pause", {"is_paused": "false"})
+        wait_for_source(taken_count=3, repeated_count=0, filtered_count=4, rewound_count=0)
+    assert [list(it.changes) for it in AuditEvent.objects.filter(action__contains="source_rew")] == [["source"]] * 3
 
 
 def test_an_earlier_engine_says_which_release_it_needs(orders, browser, api, bob):

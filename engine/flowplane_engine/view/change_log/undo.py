@@ -166,8 +166,10 @@ def _plan_outbound(change: Change, current: Current, wanted: Fields) -> UndoStep
         )
     changed = dict(wanted.items() - current.fields.items())
     names = {path.rpartition(".")[2] for path in changed}
-    if "rewind_count" in names:
-        raise _Impossible("Records that were read again stay read. Pause the source to stop it.")
+    if names & {"rewind_count", "rewound_to"}:
+        raise _Impossible(
+            "Records that were read again stay read. At the source, you can stop the rest or go back again."
+        )
     if names & _DERIVED or "sasl_mechanism" in names or (current.has_secrets and names & _ADDRESS):
         raise _Impossible(_NOT_KEPT)
     return _make_step(f"change_{change.kind}", change.subject, _make_body(changed))

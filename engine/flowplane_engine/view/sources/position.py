@@ -39,6 +39,7 @@ class Tally(msgspec.Struct):
         missed: the records whose messages a restore has taken back, until a person decides about them.
         missed_since: if the backup had no offsets, only those of them from this time on.
         passed: the records ahead whose messages the engine has, so that the source jumps over them.
+        rewound, recovered: the records that it was told to read again, and those of them that were missed.
     """
 
     has_begun: bool = False
@@ -61,6 +62,8 @@ class Tally(msgspec.Struct):
     missed: list[Range] = []
     missed_since: int = 0
     passed: list[Range] = []
+    rewound: list[Range] = []
+    recovered: list[Range] = []
 
     @property
     def used_count(self) -> int:
@@ -119,18 +122,39 @@ class Position:
         """Forget a topic's offsets and id, in one transaction with the tally."""
         with self.advancing({}) as tally:
             del tally.topic_ids[topic]
-            tally.missed = [it for it in tally.missed if it.partition.topic != topic]
-            tally.passed = [it for it in tally.passed if it.partition.topic != topic]
+            for ranges in (tally.missed, tally.passed, tally.rewound, tally.recovered):
+                ranges[:] = [it for it in ranges if it.partition.topic != topic]
             self._database.execute("DELETE FROM source_offsets WHERE source = ? AND topic = ?", (self._id, topic))
         self.offsets = {partition: offset for partition, offset in self.offsets.items() if partition.topic != topic}
 
     def go_back(self, ranges: list[Range]) -> None:
         """Read these records again, and none of those between or after them that were read already."""
-        starts = find_starts(ranges)
+        starts = {it: min(start, self.offsets[it]) for it, start in find_starts(ranges).items()}
         behind = [Range(partition, start, self.offsets[partition]) for partition, start in starts.items()]
         with self.advancing(starts) as tally:
-            tally.passed = sorted([*tally.passed, *subtract(behind, ranges)])
-            tally.missed = subtract(tally.missed, ranges)
+            still_missed = subtract(tally.missed, ranges)
+            tally.passed = subtract([*tally.passed, *behind], ranges)
+            tally.rewound = [*subtract(self.list_ahead(tally.rewound), ranges), *ranges]
+            tally.recovered = [*self.list_ahead(tally.recovered), *subtract(tally.missed, still_missed)]
+            tally.missed = still_missed
+
+    def cancel_rewinds(self) -> None:
+        """Continue where the source was before it went back. Missed records that are left are offered again."""
+        with self.advancing({}) as tally:
+            tally.passed = sorted([*tally.passed, *self.list_ahead(tally.rewound)])
+            tally.missed = sorted([*tally.missed, *self.list_ahead(tally.recovered)])
+            tally.rewound = []
+            tally.recovered = []
+        self.jump()
+
+    def list_reached(self) -> list[Range]:
+        """Return all records that the source has come by, also before it went back."""
+        behind = [Range(partition, 0, offset) for partition, offset in self.offsets.items()]
+        return sorted([*behind, *self.list_ahead([*self.tally.passed, *self.tally.rewound])])
+
+    def list_ahead(self, ranges: list[Range]) -> list[Range]:
+        """Return the parts of ranges that the source has yet to reach."""
+        return subtract(ranges, (Range(partition, 0, offset) for partition, offset in self.offsets.items()))
 
     def jump(self) -> None:
         """Move behind each passed range that the source has reached."""
@@ -154,6 +178,9 @@ class Position:
         tally.missed = subtract(read, had) if tally.used_count else []
         tally.missed_since = earlier.missed_since if earlier.missed or not dump else 0
         tally.passed = subtract(had, read)
+        # The restored data has not got what is left to read, so nobody may cancel that.
+        tally.rewound = []
+        tally.recovered = []
 
     def dump(self) -> bytes:
         """Return the offsets and the tally, or nothing before the source has begun."""

@@ -86,6 +86,7 @@ class Reader(ABC):
             "skipped_count": tally.skipped_count,
             "filtered_count": tally.filtered_count,
             "has_missed_records": bool(tally.missed),
+            "rewound_count": sum(it.end - it.start for it in self.position.list_ahead(tally.rewound)),
             "lost_count": tally.lost_count,
             "skips": tally.skips,
             "warnings": [f"{stall.summary}. {stall.explanation}" for stall in self._find_losses()],

@@ -72,8 +72,7 @@ class Rewind:
 
     def list_ranges(self) -> list[Range]:
         """Return the records to read again. The source may have moved on since the last call."""
-        offsets = self._position.offsets
-        wanted = [Range(it, 0, end) for it, end in offsets.items()]
+        wanted = self._position.list_reached()
         if self._time is None:
             wanted = self._position.tally.missed
         available = (it for it in wanted if self._starts.get(it.partition, -1) >= 0)

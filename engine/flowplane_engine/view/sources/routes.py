@@ -212,6 +212,19 @@ async def rewind_source(request: _Request, body: schemas.SourceRewind) -> schema
     return result
 
 
+@route("DELETE", "sources/{source_id}/rewind", since=_FIRST_REWINDS)
+def cancel_source_rewind(request: _Request) -> None:
+    """Stop reading records again.
+
+    The source continues where it was before it went back. What it has repeated so far stays.
+    """
+    reader = _find_reader(request)
+    if reader.position.list_ahead(reader.position.tally.rewound):
+        source = reader.source.revise(rewound_to="cancelled", changed_by=request.actor_id)
+        with writing("sources"):
+            request.view.sources.cancel_rewinds(source)
+
+
 @route("DELETE", "sources/{source_id}/missed-records", since=_FIRST_REWINDS)
 def dismiss_missed_records(request: _Request) -> None:
     """Do without the records whose messages a restore has taken back."""

@@ -89,6 +89,7 @@ class SourceProgress(TypedDict):
     skipped_count: int
     lost_count: int
     filtered_count: NotRequired[Annotated[int, about("The records that have not met the condition.")]]
+    rewound_count: NotRequired[Annotated[int, about("The offsets that are left to read again.")]]
     has_missed_records: NotRequired[Annotated[bool, about("A restore has taken messages back. See `rewind_source`.")]]
     error: str | None
     error_at: datetime | None

@@ -64,11 +64,18 @@ class Sources:
 
     def rewind(self, source: Source, ranges: list[Range]) -> None:
         """Replace a source, which reads these records again. Raises `OSError`."""
+        self._interrupt(source).position.go_back(ranges)
+
+    def cancel_rewinds(self, source: Source) -> None:
+        """Replace a source, which continues where it was before it went back. Raises `OSError`."""
+        self._interrupt(source).position.cancel_rewinds()
+
+    def _interrupt(self, source: Source) -> Reader:
         self.change(source)
-        # The end of its page would move the offsets forward again.
+        # The end of its page would overwrite the new offsets.
         if task := self._tasks.get(source.id):
             task.cancel()
-        self.readers[source.id].position.go_back(ranges)
+        return self.readers[source.id]
 
     def delete(self, source_id: str) -> None:
         """Delete a source with its offsets. Its events stay. Raises `OSError`."""
