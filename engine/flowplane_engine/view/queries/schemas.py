@@ -350,6 +350,7 @@ class JobType(TypedDict):
     is_camunda7: NotRequired[bool]
     is_at_limit: NotRequired[bool]
     ready_count: int
+    suspended_count: Annotated[int, about("Jobs that are ready once their instances are resumed.", since="1.9.0")]
     activated_count: int
     retrying_count: int
     blocked_count: int

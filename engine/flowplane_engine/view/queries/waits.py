@@ -11,7 +11,7 @@ from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.aggregates import PRESENCE_MS
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, RUNNING_BELOW
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
-from flowplane_engine.view.history.suspensions import is_suspended
+from flowplane_engine.view.history.suspensions import SUSPENDED, is_suspended
 from flowplane_engine.view.history.tables.list_indexes import IS_LISTED_JOB
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.view.queries import parameters, schemas
@@ -35,6 +35,8 @@ _MAX_WORKERS: Final = 20
 _IS_TOPIC: Final = """SELECT i.definition IN camunda7_models FROM waits w CROSS JOIN instances i ON i.key = w.instance
 WHERE w.kind = 'job' AND w.name = ? LIMIT 1"""
 _JOB_STATES: Final = ("ready", "activated", "retrying", "blocked")
+_COUNTED_STATES: Final = (*_JOB_STATES, "suspended")
+_COUNTED_STATE: Final = f"iif(state = 'ready' AND {is_suspended('instance')}, 'suspended', state)"
 _MESSAGE_STATES: Final = ("buffered", "received", "late", "unmatched")
 _INCIDENT: Final = f"""
 SELECT i.key, i.instance AS instance_key, i.owner AS element_key, {PLACE}, i.reason, i.message, i.raised_at
@@ -152,7 +154,7 @@ def _merge_workers(lists: list[list[Json]]) -> list[Json]:
 
 
 def _merge_job_types(_request: ViewRequest, parts: list[Json]) -> schemas.JobTypes:
-    counts = {f"{state}_count": add_values for state in _JOB_STATES}
+    counts = {f"{state}_count": add_values for state in _COUNTED_STATES}
     lists = (part["items"] for part in parts)
     items = combine_lists(lists, "type", **counts, oldest_ready_at=find_earliest_time, workers=_merge_workers)
     return {"items": sorted(items, key=lambda it: it["type"])[:_MAX_JOB_TYPES]}
@@ -165,11 +167,13 @@ def list_job_types(request: ViewRequest) -> schemas.JobTypes:
     names = (
         "SELECT name FROM waits WHERE kind = 'job' AND name != ? UNION SELECT job_type FROM workers ORDER BY 1 LIMIT ?"
     )
-    by_state = "SELECT state, count(*), min(since) FROM waits WHERE kind = 'job' AND name = ? GROUP BY state"
+    # Without suspensions, an index has the jobs grouped already.
+    group = _COUNTED_STATE if database.execute(SUSPENDED).fetchone() else "state"
+    by_state = f"SELECT {group}, count(*), min(since) FROM waits WHERE kind = 'job' AND name = ? GROUP BY 1"
     items: list[Any] = []
     for (name,) in database.execute(names, (NATIVE_USER_TASK_TYPE, _MAX_JOB_TYPES)).fetchall():
         found = {state: rest for state, *rest in database.execute(by_state, (name,))}
-        item: Json = {"type": name, **{f"{state}_count": found.get(state, (0,))[0] for state in _JOB_STATES}}
+        item: Json = {"type": name, **{f"{state}_count": found.get(state, (0,))[0] for state in _COUNTED_STATES}}
         item["oldest_ready_at"] = convert("oldest_ready_at", found.get("ready", (0, None))[1])
         if name in request.view.follower.progress.at_limit:
             item["is_at_limit"] = True

@@ -56,6 +56,16 @@ def test_the_time_of_a_suspension_is_no_long_wait():
     assert scenario.stalls() == []
 
 
+def test_a_suspended_instances_job_does_not_count_as_ready():
+    scenario = ViewScenario(PAY)
+    key, *_ = (scenario.start() for _ in range(3))
+
+    scenario.do(scenario.engine.suspend_instance, key)
+
+    (counts,) = scenario.ask("job-types")["items"]
+    assert (counts["ready_count"], counts["suspended_count"]) == (2, 1)
+
+
 def test_a_long_wait_for_a_retry_names_the_next_attempt():
     scenario, key = start_after_quick_jobs()
     (job,) = scenario.take("pay")
