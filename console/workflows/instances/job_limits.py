@@ -56,7 +56,10 @@ class JobLimitForm(forms.Form):
         required=False,
     )
     is_paused = forms.BooleanField(
-        label="Pause this job type", help_text="Workers get none of its jobs until you resume it.", required=False
+        label="Pause this job type",
+        help_text="Workers get none of its jobs until you resume it.",
+        required=False,
+        show_hidden_initial=True,
     )
 
 
@@ -102,6 +105,9 @@ def edit(page: ViewPage) -> HttpResponse:
     if form.is_valid():
         # The field strips spaces, which may belong to a type that came from a link.
         job_type = job_type or form.cleaned_data["type"]
+        if "is_paused" not in form.changed_data:
+            # A colleague may have paused or resumed the job type since the form was opened.
+            form.cleaned_data.pop("is_paused", None)
         try:
             _save(page, form.cleaned_data | {"type": job_type}, stored)
         except ControlPlaneError as error:
@@ -117,6 +123,8 @@ def edit(page: ViewPage) -> HttpResponse:
 
 def _save(page: ViewPage, limit: Json, stored: Json | None) -> None:
     """Ending a pause removes a limit that has no numbers."""
-    body = {name: limit[name] for name in _MEMBERS if limit.get(name)}
-    is_removed = body.keys() == {"type"} and stored and stored.get("is_paused")
-    page.change("delete_job_limit" if is_removed else "set_job_limit", body=body)
+    body = {name: limit[name] for name in _MEMBERS if limit.get(name) is not None}
+    if body == {"type": limit["type"], "is_paused": False} and stored and stored.get("is_paused"):
+        page.change("delete_job_limit", body={"type": limit["type"]})
+    else:
+        page.change("set_job_limit", body=body)

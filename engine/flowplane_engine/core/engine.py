@@ -81,6 +81,8 @@ from flowplane_engine.core.waits.catching import EventCatcher
 from flowplane_engine.core.waits.conditions import Conditions
 from flowplane_engine.core.waits.kept_arrivals import take_room_report
 from flowplane_engine.core.waits.messages import Correlation, MessageBroker
+from flowplane_engine.core.waits.suspending import stop_for_dropped_event
+from flowplane_engine.core.waits.suspension_marks import add_marks
 from flowplane_engine.core.waits.timers import find_waiting_timer
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.generated_forms import type_submission
@@ -346,6 +348,10 @@ class Engine:
                 self._messages.unsubscribe(request.key, request.name, request.correlation_key)
             case requests.MarkFull():
                 take_room_report(self._tokens, request)
+            case requests.MarkKey():
+                add_marks(self._tokens, [(request.slot, request.time)])
+            case requests.ReportDrop():
+                stop_for_dropped_event(self._tokens, self._catcher.turns, request.key)
             case requests.FailSubscription():
                 fail_subscription(self._tokens, request.key)
             case requests.DeliverMessage():

@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 from enum import Enum
+from typing import Final
+
+# Only the code and the text of a rejection pass between nodes. Sources recognize this one by its end.
+FULL_SUSPENSION: Final = "Resume or cancel that instance, and send the message again."
 
 
 class RejectionCode(Enum):

@@ -106,6 +106,20 @@ def test_a_job_type_keeps_its_limit_through_a_pause(view, view_engine, browser, 
     assert len(take(view_engine, process)) == expected
 
 
+def test_a_new_number_leaves_a_colleagues_pause_alone(view, browser, api, bob):
+    client = browser(bob)
+    url = f"{view}/job-limit?type=shared"
+    client.post(url, {"pause": "yes"})
+
+    client.post(url, {"concurrent_jobs": "3"})
+    saved = api(bob).post(f"/api/v1{view}/job-limits", {"type": "shared", "concurrent_jobs": 4}, format="json")
+
+    assert saved.json()["is_paused"]
+    assert 'name="initial-is_paused" value="True"' in client.get(url).text
+    client.post(url, {"concurrent_jobs": "3", "initial-is_paused": "True"})
+    assert not client.get(url).context["stored"]["is_paused"]
+
+
 def test_an_earlier_engine_is_named(view, cluster, browser, api, bob):
     Cluster.objects.filter(pk=cluster.pk).update(release="1.8.0")
 

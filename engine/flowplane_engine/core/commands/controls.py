@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from flowplane_engine.core.partitioning import ALL_OTHERS
-from flowplane_engine.core.records.events import ControlsChanged, LogPurged, SignalsDropped
+from flowplane_engine.core.records.events import ControlsChanged, LogPurged
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.waits.pauses import record_pauses
+from flowplane_engine.core.waits.suspension_marks import drop_signals
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -33,7 +34,7 @@ def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
     require_format(tokens, CONTROLS_FORMAT, max_format)
     if kept := tokens.state.kept_signals.signals:
         # Their variables may be what was erased.
-        tokens.emit(SignalsDropped(len(kept)))
+        drop_signals(tokens, len(kept))
     tokens.emit(LogPurged(padding))
 
 

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.records.events import ArrivalTaken, InstanceResumed, InstanceSuspended
+from flowplane_engine.core.records.events import ArrivalTaken, InstanceResumed
 from flowplane_engine.core.records.requests import DeliverMessage
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
-from flowplane_engine.core.tables.instances import Job, MessageSubscription, Timer
+from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.waits.kept_arrivals import report_room
+from flowplane_engine.core.waits.suspending import begin_suspension, list_waits
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.holds import Hold, Suspension
-    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+    from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.waits.catching import EventCatcher
 
 
@@ -40,18 +41,7 @@ class Suspensions:
             reason = f"The instance {root.key} is cancelled, and only waits for its listeners."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         require_format(self._tokens, OUTAGES_FORMAT, self._tokens.host.find_common_format(), "Suspensions")
-        waits = _list_waits(root)
-        for wait in waits:
-            if isinstance(wait, Timer):
-                # Its due time keeps its place in the order.
-                self._turns.dismiss(wait.key)
-        holds = {wait.key: state.holds[wait.key] for wait in waits if wait.key in state.holds}
-        times = [wait.due for wait in waits if wait.due and not isinstance(wait, Job)]
-        for hold in holds.values():
-            times.append(hold.time)
-            if hold.step is not None:
-                self._turns.steps.forget(hold.step)
-        self._tokens.emit(InstanceSuspended(root.key, state.now, min([state.now, *times]), list(holds)))
+        begin_suspension(self._tokens, self._turns, root, state.now)
         return True
 
     def resume(self, root: ElementInstance) -> bool:
@@ -81,7 +71,7 @@ class Suspensions:
 
     def _reopen_subscriptions(self, root: ElementInstance, suspension: Suspension) -> None:
         if suspension.is_full:
-            for wait in _list_waits(root):
+            for wait in list_waits(root):
                 if isinstance(wait, MessageSubscription) and not wait.is_once:
                     report_room(self._tokens, wait)
 
@@ -97,7 +87,3 @@ class Suspensions:
                     self._tokens.emit(ArrivalTaken(key))
                     self._turns.hold(wait, arrival.content)
                 return
-
-
-def _list_waits(root: ElementInstance) -> list[Wait]:
-    return [wait for instance in root.walk() for wait in instance.waits]

@@ -172,3 +172,9 @@ class InstanceResumed(Event, tag=142):
     key: int
     time: int
     hold_keys: list[int] = []
+
+
+class MarksChanged(Event, tag=143):
+    """These slots of `core.waits.suspension_marks` have new times. 0 empties a slot."""
+
+    times: dict[int, int]

@@ -324,6 +324,19 @@ class MarkFull(_Request, tag=40):
     is_full: bool
 
 
+class MarkKey(_Request, tag=41):
+    """A tree that uses a correlation key with this slot was suspended (`core.waits.suspension_marks`)."""
+
+    slot: int
+    time: int
+
+
+class ReportDrop(_Request, tag=42):
+    """The sender may have dropped a message that this late subscription would have got."""
+
+    key: int
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -331,6 +344,8 @@ PartitionRequest: TypeAlias = (
     | Unsubscribe
     | FailSubscription
     | MarkFull
+    | MarkKey
+    | ReportDrop
     | DeliverMessage
     | ReturnMessage
     | DeliverSignal

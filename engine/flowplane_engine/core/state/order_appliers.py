@@ -28,6 +28,7 @@ class _Tables(Protocol):
     due: DueTimes
     holds: dict[int, Hold]
     kept_signals: KeptSignals
+    suspension_marks: dict[int, int]
     loans: dict[int, Loans]
     shared_topics: set[int]
 
@@ -60,6 +61,7 @@ class OrderAppliers:
             e.InstanceSuspended: self._suspend,
             e.ArrivalKept: self._keep_arrival,
             e.InstanceResumed: self._resume,
+            e.MarksChanged: lambda event: change_marks(state, event.times),
         }
 
     def _suspend(self, event: e.InstanceSuspended) -> None:
@@ -149,5 +151,15 @@ def shift_order(state: _Tables, milliseconds: int) -> None:
             instance.suspension.shift(milliseconds)
     for loans in state.loans.values():
         loans.shift(milliseconds)
+    state.suspension_marks = {slot: time - milliseconds for slot, time in state.suspension_marks.items()}
     kept = state.kept_signals
     kept.signals = [replace(signal, sent_at=signal.sent_at - milliseconds) for signal in kept.signals]
+
+
+def change_marks(state: _Tables, times: dict[int, int]) -> None:
+    """See `MarksChanged`."""
+    for slot, time in times.items():
+        if time:
+            state.suspension_marks[slot] = time
+        else:
+            state.suspension_marks.pop(slot, None)

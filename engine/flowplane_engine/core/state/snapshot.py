@@ -72,6 +72,7 @@ def list_memory(state: State) -> rows.Tables:
         cluster_variables=state.cluster_variables.rows,
         holds=state.holds,
         kept_signals=state.kept_signals,
+        suspension_marks=dict(sorted(state.suspension_marks.items())),
         loans=state.loans,
         shared_topics=sorted(state.shared_topics),
         deferred_requests=state.deferred_requests,
@@ -122,6 +123,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.changes = tables.changes
     state.holds = tables.holds
     state.kept_signals = tables.kept_signals
+    state.suspension_marks = tables.suspension_marks
     state.loans = tables.loans
     state.shared_topics = set(tables.shared_topics)
     state.deferred_requests = tables.deferred_requests

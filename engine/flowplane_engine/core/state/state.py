@@ -150,6 +150,7 @@ class State:
         # What waits for its turn, by the key of its timer or subscription. That may be paged out.
         self.holds: dict[int, Hold] = {}
         self.kept_signals = KeptSignals()
+        self.suspension_marks: dict[int, int] = {}
         # The loans by partition, and the topics of lent or held messages for which another partition waits.
         self.loans: dict[int, Loans] = {}
         self.shared_topics: set[int] = set()

@@ -243,6 +243,7 @@ class Tables(_Row):
     deferred_requests: list[RequestDeferred] = []
     changes: list[Change] = []
     erased_roots: list[int] = []
+    suspension_marks: dict[int, int] = {}
 
 
 _encoder = msgspec.msgpack.Encoder()

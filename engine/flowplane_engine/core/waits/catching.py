@@ -49,6 +49,8 @@ from flowplane_engine.core.tables.instances import (
 )
 from flowplane_engine.core.waits.delayed import list_missed_signals
 from flowplane_engine.core.waits.retention import Retention
+from flowplane_engine.core.waits.suspending import stop_for_dropped_event
+from flowplane_engine.core.waits.suspension_marks import find_dropped_signal
 from flowplane_engine.core.waits.timers import check_interval, find_repetition, first_schedule, format_of_interval
 from flowplane_engine.core.waits.turns import Turns
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
@@ -158,6 +160,8 @@ class EventCatcher:
 
     def _hold_missed_signals(self, subscription: SignalSubscription) -> None:
         if moment := self._tokens.moments.get(subscription.owner.root.key):
+            if self._state.suspension_marks and find_dropped_signal(self._state, subscription.name) >= moment.time:
+                stop_for_dropped_event(self._tokens, self.turns, subscription.key)
             missed = list_missed_signals(self._state, subscription.name, moment)
             for signal in islice(missed, 1 if subscription.is_once else None):
                 self.turns.hold(subscription, signal)

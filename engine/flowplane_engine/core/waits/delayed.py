@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.requests import DeliverSignal, Subscribe
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
+from flowplane_engine.core.waits.suspension_marks import find_dropped_message
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -55,6 +56,19 @@ def list_available(
     # A message without a time to live may have followed within the same millisecond.
     messages = state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at - 1)
     return (it for it in messages if it.expires_at > at or (it.ttl_ms == 0 and it.key > last_key))
+
+
+def may_lack_message(tokens: Tokens, subscription: MessageSubscription | Subscribe) -> bool:
+    """Return whether a message for a new subscription may have been dropped during a suspension."""
+    cause = subscription.cause if isinstance(subscription, Subscribe) else find_cause(tokens, subscription)
+    if cause is None:
+        return False
+    dropped_until = find_dropped_message(tokens.state, subscription.name, subscription.correlation_key)
+    if dropped_until < subscription.opened_at:
+        return False
+    # If its own message has outlasted newer ones, those had other keys.
+    first = next(list_available(tokens, subscription), None)
+    return not (subscription.is_once and first and first.expires_at < dropped_until)
 
 
 def list_missed_signals(state: State, name: str, moment: Moment) -> Iterator[DeliverSignal]:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.core.records.events import ArrivalKept, IncidentReason, RemoteSubscribed, Step
 from flowplane_engine.core.records.requests import MarkFull, Subscribe
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.rejections import FULL_SUSPENSION, CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription
 
 if TYPE_CHECKING:
@@ -41,6 +41,11 @@ def keep_arrival(tokens: Tokens, receiver: Receiver, arrival: Arrival) -> None:
     tokens.emit(ArrivalKept(receiver.key, receiver.owner.key, arrival))
     if isinstance(receiver, MessageSubscription) and _is_full(receiver):
         report_room(tokens, receiver)
+        reason = (
+            "The suspended instance has no room to keep more events. Further messages for its non-interrupting events "
+            "are refused, and Kafka sources skip them. Resume it, have those sent again, and resolve this incident."
+        )
+        tokens.raise_incident(receiver.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, receiver.key)
 
 
 def report_room(tokens: Tokens, wait: MessageSubscription) -> None:
@@ -71,7 +76,8 @@ def check_receivers(state: State, topic: Topic) -> None:
     for process_id, receiver in receivers.items():
         if _is_full(receiver):
             reason = f"A suspended instance of {process_id!r} waits for this message, and has no room to keep more."
-            raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Resume or cancel it, and try again.")
+            # Clients would take `NO_ROOM` for an overload, and hold back their other messages too.
+            raise CommandRejected(RejectionCode.INVALID_STATE, f"{reason} {FULL_SUSPENSION}")
 
 
 def has_full_receiver(state: State, backlog: BacklogPostponed) -> bool:

@@ -29,7 +29,7 @@ from flowplane_engine.core.records.events import (
     RemoteUnsubscribed,
     WaitEnded,
 )
-from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage, Subscribe
+from flowplane_engine.core.records.requests import DeliverMessage, ReportDrop, ReturnMessage, Subscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.holds import find_turn
@@ -37,10 +37,11 @@ from flowplane_engine.core.tables.instances import MessageSubscription, check_no
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
-from flowplane_engine.core.waits.delayed import find_cause, list_available
+from flowplane_engine.core.waits.delayed import find_cause, list_available, may_lack_message
 from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
+from flowplane_engine.core.waits.suspending import stop_for_dropped_event
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -326,6 +327,8 @@ class MessageBroker:
                 self._subscribe_at(home, subscription)
                 continue
             if subscription.key in self._state.waits:
+                if self._state.suspension_marks and may_lack_message(tokens, subscription):
+                    stop_for_dropped_event(tokens, self._turns, subscription.key)
                 self._correlate_buffered(subscription, portion)
             if tokens.steps:
                 # These steps may end other subscriptions, which must not use up a message then.
@@ -451,6 +454,8 @@ class MessageBroker:
     def subscribe(self, subscription: Subscribe) -> None:
         """Add the subscription of an instance on another partition, and send it the buffered messages."""
         self._tokens.emit(RemoteSubscribed(subscription))
+        if self._state.suspension_marks and may_lack_message(self._tokens, subscription):
+            self._tokens.send(partition_of_key(subscription.key), ReportDrop(subscription.key))
         self._turns.progress.note_subscription(subscription.key)
         self._turns.lending.note_subscription(subscription)
         self._send_buffered(subscription)

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.records import requests
-from flowplane_engine.core.records.events import SignalKept, SignalsDropped
+from flowplane_engine.core.records.events import SignalKept
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.waits import suspension_marks as marks
 from flowplane_engine.core.waits.backlogs import is_stopped
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ ROUND_MS: Final = 5000
 _UNNOTICED_OUTAGE_MS: Final = 10_000
 # Kept signals are never paged out. All partitions together may fill this much memory with them.
 _MAX_SIGNAL_BYTES: Final = 32 * MEGABYTE
-# The same for spared messages, and again for spared signals. Beyond it, the oldest ones go.
+# The same for spared messages, and again for spared signals. What goes beyond it leaves a mark.
 MAX_SPARED_BYTES: Final = 8 * MEGABYTE
 # Spared messages count towards the quota of buffered messages, and must leave most of it to others.
 _QUOTA_DIVISOR: Final = 4
@@ -42,13 +43,15 @@ class Retention:
         self._state = tokens.state
         # The expiry of each kept message, by its key. These messages have left the queue of due times.
         self._kept: dict[int, int] = {}
-        # The expiry and the size of each spared message.
-        self._spared: OrderedDict[int, tuple[int, int]] = OrderedDict()
+        # The expiry, the size and the slots of each spared message.
+        self._spared: OrderedDict[int, tuple[int, int, tuple[int, int]]] = OrderedDict()
         self.restart()
 
     def restart(self) -> None:
         """Forget what was known."""
-        self._kept.update((key, expires_at) for key, (expires_at, _) in self._spared.items())
+        self._kept.update((key, expires_at) for key, (expires_at, *_) in self._spared.items())
+        # The spared messages that go first, because no suspended tree is known to use their correlation keys.
+        self._unclaimed: OrderedDict[int, None] = OrderedDict()
         self._spared.clear()
         self._spared_bytes = 0
         # The `suspended_since` of each partition's last answer.
@@ -98,7 +101,7 @@ class Retention:
             self._tokens.written_bytes += len(signal.variables)
             self._tokens.emit(SignalKept(signal))
             while state.kept_signals.size > _MAX_SIGNAL_BYTES // state.partitions:
-                self._tokens.emit(SignalsDropped(1))
+                marks.drop_signals(self._tokens, 1)
 
     def _may_be_late(self) -> bool:
         state = self._state
@@ -209,25 +212,39 @@ class Retention:
                 state.due.add(expires_at, key)
             elif expires_at < time:
                 del self._kept[key]
-                self._spared[key] = expires_at, state.messages[key].size
-                self._spared_bytes += state.messages[key].size
+                self._spare(state.messages[key])
         self._drop_spared(needed_since)
+        marks.forget_marks(self._tokens, needed_since)
+
+    def _spare(self, message: Message) -> None:
+        slots = marks.find_message_slots(message.name, message.correlation_key)
+        self._spared[message.key] = message.expires_at, message.size, slots
+        self._spared_bytes += message.size
+        if marks.find_key_slot(message.correlation_key) not in self._state.suspension_marks:
+            self._unclaimed[message.key] = None
 
     def _drop_spared(self, needed_since: int) -> None:
         state = self._state
         quota = self._tokens.budgets.limits.message_megabytes * MEGABYTE
         room = min(MAX_SPARED_BYTES, quota // _QUOTA_DIVISOR) // state.partitions
+        dropped = []
         while self._spared:
-            key, (expires_at, size) = next(iter(self._spared.items()))
-            if expires_at >= needed_since and self._spared_bytes <= room:
-                break
-            del self._spared[key]
+            key, (expires_at, *_) = next(iter(self._spared.items()))
+            if expires_at >= needed_since:
+                if self._spared_bytes <= room:
+                    break
+                key = next(iter(self._unclaimed), key)
+            expires_at, size, slots = self._spared.pop(key)
+            self._unclaimed.pop(key, None)
             self._spared_bytes -= size
             state.due.add(expires_at, key)
+            if expires_at >= needed_since:
+                dropped += [(slot, expires_at) for slot in slots]
+        marks.add_marks(self._tokens, dropped)
         signals = state.kept_signals
         excess = min(signals.count_beyond(room), signals.count_before(self._settled_at))
         if count := max(signals.count_before(needed_since), excess):
-            self._tokens.emit(SignalsDropped(count))
+            marks.drop_signals(self._tokens, count, needed_since)
 
 
 def find_next_round(now: int) -> int:

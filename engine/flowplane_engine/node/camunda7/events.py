@@ -78,6 +78,8 @@ class _Correlation:
     async def send_to_all(self) -> list[Json]:
         """Each receiver gets a command of its own, so an error says how far the message has come."""
         subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
+        if processes:
+            subscriptions = [it for it in subscriptions if not it.get("suspended")]
         if len(subscriptions) > _MAX_RECEIVERS:
             raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
         for subscription in subscriptions:
@@ -139,6 +141,12 @@ class _Correlation:
             "maxResults": limit,
         }
         found = await self._cluster.read_view(f"POST {RECEIVERS_PATH}", body.message_name, query)
+        if any(it.get("suspended") for it in found["subscriptions"]):
+            # As in Camunda 7, a suspended instance does not keep a message from the others.
+            active = await self._cluster.read_view(
+                f"POST {RECEIVERS_PATH}", body.message_name, query | {"active": True}
+            )
+            found["subscriptions"] = active["subscriptions"] or found["subscriptions"]
         if body.process_instance_id is not None:
             return found["subscriptions"], []
         return found["subscriptions"], found["processes"]

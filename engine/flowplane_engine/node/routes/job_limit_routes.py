@@ -31,7 +31,9 @@ class JobLimitInput(LimitedType, kw_only=True):
     concurrent_jobs: Annotated[_Count, about("How many jobs all workers together may have at once.")] = None
     jobs_per_second: Annotated[_Count, about("How many jobs all workers together may get within any second.")] = None
     jobs_per_minute: Annotated[_Count, about("The same within any minute.", since="1.9.0")] = None
-    is_paused: Annotated[bool, about("If true, workers get no jobs. The numbers are kept.", since="1.9.0")] = False
+    is_paused: Annotated[
+        bool | None, about("If true, workers get no jobs. By default it stays as it is.", since="1.9.0")
+    ] = None
 
 
 class JobLimit(TypedDict):
@@ -65,8 +67,11 @@ async def set_job_limit(request: GatewayRequest, body: JobLimitInput) -> JobLimi
     """
     if body.jobs_per_second and body.jobs_per_minute:
         raise Refused("A limit takes a number of jobs a second or a minute, but not both.")
+    is_paused = body.is_paused
+    if is_paused is None:
+        is_paused = (await request.handlers["ListJobLimits"](Done())).limits.get(body.type, NO_JOBS).is_paused
     rate = body.jobs_per_minute or body.jobs_per_second or 0
-    limit = JobAmount(body.concurrent_jobs or 0, rate, MINUTE_MS if body.jobs_per_minute else SECOND_MS, body.is_paused)
+    limit = JobAmount(body.concurrent_jobs or 0, rate, MINUTE_MS if body.jobs_per_minute else SECOND_MS, is_paused)
     # The first partition's leader may be the node that runs an earlier release.
     check_limit_support(request.node.first_replica.state, limit, request.node.find_common_format())
     if limit == NO_JOBS:

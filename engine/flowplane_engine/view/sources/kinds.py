@@ -7,6 +7,7 @@ from http import HTTPStatus
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.rejections import FULL_SUSPENSION
 from flowplane_engine.protocol.events.records import encode_record, split_events
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.node_client import commands
@@ -93,7 +94,7 @@ class MessageReader(Reader):
         while not (reply := await self._view.node.send(command)).is_success:
             if reply.title == "ALREADY_EXISTS":
                 return False
-            if reply.status in _REJECTED:
+            if reply.status in _REJECTED or reply.detail.endswith(FULL_SUSPENSION):
                 raise Unusable(f"The engine rejects the message. {reply.detail}")
             self._note_failure(f"The engine takes no message now. {reply.detail}")
             await asyncio.sleep(next(seconds))

@@ -7,7 +7,7 @@ from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
-from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.core.tables.instances import Incident, Timer
 from tests.core.paging import Stores, page_out
 from tests.core.scenario import NOON, Scenario
 from tests.core.twins import Twins
@@ -127,8 +127,26 @@ def test_messages_beyond_the_limit_are_refused_until_the_resumption(partition):
     cluster.publish("A", KEY)
     cluster.run(1)
 
-    assert refusal.value.code is RejectionCode.NO_ROOM
+    assert refusal.value.code is RejectionCode.INVALID_STATE
+    assert Incident in map(type, cluster.leaders[partition].state.waits.values())
     assert cluster.path.count("handled") == 5
+
+
+@pytest.mark.parametrize("event", [B, GO], ids=["message", "signal"])
+@pytest.mark.parametrize("before", [[], [b.catch("soon", b.timer("PT2S"))]], ids=["at once", "after a timer"])
+def test_an_event_in_time_beside_a_late_job_lets_their_scope_complete(event, before):
+    work = b.parallel("fork"), b.catch("rest", b.timer("PT1S")), b.service_task("work")
+    scope = b.subprocess("all", b.start("s"), *work, ["fork", *before, b.catch("event", event)])
+    scenario, key = start_suspended(model(scope, b.service_task("ship"), [b.boundary("late", "all", b.timer("PT21S"))]))
+    scenario.wait(6)
+    scenario.publish("B", KEY, ttl=5)
+    scenario.signal("go")
+    scenario.wait(70)
+    resume(scenario, key)
+
+    scenario.complete("work")
+
+    assert scenario.jobs() == ["ship"]
 
 
 def test_a_signal_beyond_the_limit_raises_an_incident():
@@ -158,6 +176,48 @@ def test_a_forgotten_suspension_keeps_little_and_lets_the_partitions_rest():
     cluster.wait(700)
     cluster.run(15)
     assert (len(state.messages), len(state.kept_signals.signals)) == (0, 0)
+    assert not state.suspension_marks
+
+
+def flood_after_own_message(first_event, partition):
+    """Return a resumed instance, whose message for a later wait with a deadline was followed by 3 MB for others."""
+    late = [b.boundary("deadline", "pay", b.timer("PT20S")), b.end("late")]
+    file = model(b.catch("first", first_event), b.receive_task("pay", B), b.end("shipped"), late)
+    cluster, key = suspend_in_cluster(file, partition)
+    for name in "AB":
+        cluster.run(2)
+        cluster.publish(name, KEY)
+    for number in range(10):
+        cluster.do(HOME, "publish_message", "B", f"other {number}", b'{"text": "%b"}' % LARGE["text"].encode())
+    for _ in range(2):
+        cluster.crash(HOME)
+        cluster.run(20)
+    cluster.do(partition, "resume_instance", key)
+    cluster.run(5)
+    return cluster, key
+
+
+@pytest.mark.parametrize("partition", [HOME, AWAY])
+def test_other_keys_do_not_push_out_a_message_for_a_later_wait(partition):
+    cluster, _ = flood_after_own_message(A, partition)
+
+    assert "shipped" in cluster.path
+
+
+@pytest.mark.parametrize("partition", [HOME, AWAY])
+def test_an_instance_whose_message_was_dropped_stops_before_its_deadline_and_can_be_repaired(partition):
+    cluster, key = flood_after_own_message(b.timer("PT1S"), partition)
+    engine = cluster.leaders[partition]
+    (incident,) = [it for it in engine.state.waits.values() if isinstance(it, Incident)]
+    assert "may have missed a message named 'B'" in incident.message
+
+    cluster.do(partition, "move_timers", TimerMove(list_timers(engine), by_ms=600_000))
+    cluster.publish("B", KEY)
+    cluster.do(partition, "resolve_incident", incident.key)
+    cluster.do(partition, "resume_instance", key)
+    cluster.run(5)
+
+    assert "shipped" in cluster.path
 
 
 def test_a_suspended_instance_is_paged_out_with_its_events(tmp_path):

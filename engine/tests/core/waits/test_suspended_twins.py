@@ -97,25 +97,32 @@ def walk(file, plan, partitions):
     run_until(cluster, began_at + 4000 * SECONDS)
     cluster.settle()
     state = cluster.leaders[partitions].state
+    if state.suspended:
+        return "suspended again"
     return sorted(cluster.path), sorted(instance.element.id for instance in state.instances.values())
 
 
+@pytest.mark.parametrize("has_room", [True, False])
 @pytest.mark.parametrize("partitions", [1, 3])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_events_and_deadlines_take_the_path_of_the_twin(seed, partitions, monkeypatch):
+def test_events_and_deadlines_take_the_path_of_the_twin(seed, partitions, has_room, monkeypatch):
+    if not has_room:
+        monkeypatch.setattr("flowplane_engine.core.waits.retention.MAX_SPARED_BYTES", 0)
     # All partitions have one clock here, so even a millisecond is a real delay.
     monkeypatch.setattr("flowplane_engine.core.flow.moments.PUNCTUAL_MS", 1)
     random = Random(seed)
     drawn = RacingModel(random)
     events = [(random.uniform(0, SECONDS), *it, random.choice([0, 3, 600])) for it in drawn.events * 4]
-    times = sorted(random.uniform(0, SECONDS) * random.random() for _ in range(random.choice([1, 3, 5])))
+    # Without room, a second resumption would accept the loss.
+    changes = random.choice([1, 3, 5]) if has_room else 1
+    times = sorted(random.uniform(0, SECONDS) * random.random() for _ in range(changes))
     times.append(random.uniform(times[-1], 2 * SECONDS))
     suspensions = list(zip(times, ["suspend_instance", "resume_instance"] * 3, strict=False))
     crashes = [(random.uniform(0, SECONDS), "crash", random.randint(1, partitions)) for _ in range(2)]
 
     outcome = walk(drawn.file, events + suspensions + crashes, partitions)
 
-    assert outcome == walk(drawn.file, events, 1)
+    assert outcome == walk(drawn.file, events, 1) or (outcome == "suspended again" and not has_room)
 
 
 class SuspendedAtRandom(Scenario):

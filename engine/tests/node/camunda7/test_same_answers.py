@@ -1,5 +1,6 @@
 """What /engine-rest has in common with Camunda 7.24.0. In the suite `servers`, it must pass these tests too."""
 
+import pytest
 from tests.node.camunda7.client import (
     CATCH_ERROR,
     EACH_TYPE,
@@ -274,6 +275,17 @@ def test_a_suspended_instance_gives_no_task_and_takes_no_message(api, name):
     (task,) = api.ids("task", suspended=True, **own)
     assert api.status(f"task/{task}/complete") >= 400
     assert api.send("DELETE", f"process-instance/{instance}").status_code == 204
+
+
+@pytest.mark.parametrize("to_all", [False, True])
+def test_a_message_passes_over_a_suspended_instance_for_an_active_one(api, name, to_all):
+    api.deploy(model(name, RECEIVE))
+    suspended, _ = (api.start(name) for _ in range(2))
+    api.put(f"process-instance/{suspended}/suspended", suspended=True)
+
+    api.post("message", messageName=name, all=to_all)
+
+    assert api.ids("process-instance", processDefinitionKey=name) == {suspended}
 
 
 def test_a_timers_job_gets_another_due_date(api, name):

@@ -11,7 +11,7 @@ from flowplane_engine.view.node_client.commands import publish_message
 from flowplane_engine.view.sources.records import Unusable, to_messages
 from flowplane_engine.view.sources.source import MessageRule
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.languages.bpmn.build import boundary, end, message, process, receive_task, service_task, start
 from tests.node.cluster.client import wait_until
 from tests.node.process import WITHOUT_PAGING, NodeProcess
 from tests.node.rest.client import result_of
@@ -129,6 +129,18 @@ def test_a_message_that_the_engine_rejects_is_skipped(client, kafka):
     kafka.send(topic := kafka.create_topic(), b'{"a":' * 250 + b"1" + b"}" * 250, b"{}")
     source = client.wait_for(client.add(topic, message={"name": "deep"}, start="earliest"), taken_count=1)
     assert "The engine rejects the message" in source["skips"][0]["reason"]
+
+
+def test_a_full_suspended_instance_does_not_stop_the_source(client, kafka):
+    noted = boundary("noted", "held", message("note", "=order"), interrupting=False)
+    client.deploy(process(start(), service_task("held"), [noted], process_id="full"))
+    client.post(f"process-instances/{client.start('full', order='o-1')}/suspension")
+    notes = [json.dumps({"order": it, "text": "x" * 220_000}).encode() for it in ["o-1"] * 6 + ["o-2"]]
+    kafka.send(topic := kafka.create_topic(), *notes)
+
+    source = client.add(topic, message={"name": "note", "correlation_key": "data.order"}, start="earliest")
+
+    assert "suspended instance" in client.wait_for(source, taken_count=6, skipped_count=1)["skips"][0]["reason"]
 
 
 def test_a_killed_view_starts_each_instance_once_and_in_order(client, kafka, node):

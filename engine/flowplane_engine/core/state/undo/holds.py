@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.records import events as e
+from flowplane_engine.core.state.order_appliers import change_marks
 from flowplane_engine.core.state.undo.entries import call, plan_attribute, plan_copies, restore_entry
 from flowplane_engine.core.tables.instances import Timer
 
@@ -115,6 +116,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.InstanceSuspended: _plan_suspension,
     e.InstanceResumed: _plan_suspension,
     e.ArrivalKept: _plan_kept_arrival,
+    e.MarksChanged: lambda state, event: (change_marks, {it: state.suspension_marks.get(it, 0) for it in event.times}),
     e.TimerHeld: _plan_timer,
     e.StepDelayed: _plan_timer,
     e.HoldEnded: _plan_timer,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
 from flowplane_engine.protocol.searches.operators import read_text
 from flowplane_engine.view.history.subscriptions import START_KEY
-from flowplane_engine.view.queries.camunda7.filters import ALL, equal, of_variables
+from flowplane_engine.view.queries.camunda7.filters import ALL, by_suspension, equal, of_variables
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, list_items, make_router
 from flowplane_engine.view.queries.camunda7.members import (
     ID,
@@ -80,6 +80,7 @@ _RECEIVERS: Final = Listing(
     filters={
         "eventName": equal(column("w.name", share=0.5)),
         "businessKey": equal(business_key_of("u.instance")),
+        **by_suspension("u.instance"),
         "processInstanceId": equal(column("u.instance", ID)),
         "correlationKeys": of_variables(in_process_variables("u.instance")),
         "localCorrelationKeys": of_variables("w.owner IN (SELECT v.scope FROM variables v WHERE {})"),
