@@ -30,8 +30,13 @@ var cluster = kind{
 		"backup_every_hours":     optionalNumber,
 		"backups_kept":           optionalNumber,
 		"drill_every_days":       optionalNumber,
+		"max_disk_gib":           optionalNumber,
 		"grpc_address":           outputText,
 		"rest_address":           outputText,
+		"max_size": schema.StringAttribute{
+			Optional: true, Computed: true, PlanModifiers: keepText,
+			Description: "The size up to which it grows by itself. Empty: it does not.",
+		},
 		"labels": schema.SetAttribute{
 			Optional: true, Computed: true, ElementType: types.StringType, Description: "Labels that its region must have.",
 			PlanModifiers: []planmodifier.Set{setplanmodifier.UseStateForUnknown()},
@@ -87,6 +92,10 @@ func (c clusters) read(ctx context.Context, api *client, state object) (object, 
 	found, err := c.collection.read(ctx, api, state)
 	if found["lifecycle"] == "deleted" {
 		return found, errNotFound
+	}
+	// An apply must not take back the memory that the cluster has got by itself.
+	if outgrown, _ := found["outgrown_sizes"].([]any); slices.Contains(outgrown, state["plan_type"]) {
+		found["plan_type"] = state["plan_type"]
 	}
 	if endpoint, exists := found["endpoint"].(object); exists {
 		found["grpc_address"], found["rest_address"] = endpoint["grpc"], endpoint["rest"]

@@ -20,6 +20,16 @@ pytestmark = [pytest.mark.servers, pytest.mark.engine]
 
 PROGRAM = "terraform-provider-flowplane"
 ONLY_WORKER = "-target=flowplane_cluster_credential.worker"
+RUN_SHORT_OF_MEMORY = """
+from django.db import transaction
+from django.utils.timezone import now
+from provisioning.models import ClusterReading
+from provisioning.services.cluster.automatic_growth import grow_due
+with transaction.atomic():
+    figures = dict(read_at=now(), fill_percent=75, nodes=[dict(lasting_memory_percent=75, position=0)])
+    ClusterReading.objects.update_or_create(cluster_id="{}", defaults=figures)
+    grow_due()
+"""
 NAMES = {
     "cluster": "orders",
     "cluster_credential": "worker",
@@ -111,6 +121,18 @@ def test_apply_creates_everything_and_the_second_plan_is_empty(project, owner):
     worker = project.state("cluster_credential")
     assert worker["client_secret"] in worker["env_files"]["shell"]
     assert "No changes" in project.run("plan")
+
+
+def test_an_apply_does_not_take_back_an_automatic_growth(project, owner, stack):
+    cluster_id = project.state("cluster")["id"]
+    project.change("cluster", max_size="small-plus", max_disk_gib=4)
+    project.apply()
+
+    stack.manage("system", "shell", "-c", RUN_SHORT_OF_MEMORY.format(cluster_id))
+
+    assert owner.wait_for_phase(cluster_id, "healthy")["plan_type"] == "small-plus"
+    assert "No changes" in project.run("plan")
+    owner.wait_for_operation(owner.api("POST", f"/clusters/{cluster_id}/resize", {"plan_type": "small"}))
 
 
 def test_another_organizations_credential_changes_nothing(project, colleague):
