@@ -54,7 +54,7 @@ class Edge:
 
 @contextmanager
 def running_edge(
-    folder: Path, engines: Mapping[UUID, str], engine_port: int, *, limit: int, cluster_limit: int
+    folder: Path, engines: Mapping[UUID, str], engine_port: int, *, limit: int, cluster_limit: int, waker_port: int = 0
 ) -> Iterator[Edge]:
     """Run HAProxy before engines on these loopback addresses. The folder has their authority, and gets the log."""
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -67,6 +67,8 @@ def running_edge(
         "CLUSTER_CONNECTIONS": str(cluster_limit),
         "TOTAL_CONNECTIONS": str(limit + 700),
     }
+    if waker_port:
+        variables["WAKER"] = f"{LOOPBACK}:{waker_port}"
     with _name_server(engines) as dns_port, (folder / "edge.log").open("w") as log:
         configuration = (CHECKOUT / "charts/flowplane/files/edge.cfg").read_text()
         for in_pod, here in {

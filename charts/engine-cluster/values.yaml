@@ -182,6 +182,13 @@ podSecurityContext:
   runAsGroup: 1001
   fsGroup: 1001
 
+sleep:
+  # The namespace of the region's waker. Without one, Flowplane lets unused clusters doze, but not sleep.
+  wakerNamespace: ""
+  # The pod requests this share of its size's memory and CPU, and keeps its limit. Less than 100 overcommits the
+  # machines. Flowplane applies it only to clusters that sleep when unused.
+  requestPercent: 100
+
 # Adds a liveness probe, for platforms that require one. It restarts a node only after a day without a response.
 lenientProbes: false
 

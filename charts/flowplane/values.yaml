@@ -179,6 +179,22 @@ edge:
   podLabels: {}
   podAnnotations: {}
 
+waker:
+  # Lets unused clusters sleep without a pod, and lets the edge hold connections while an engine starts
+  # (docs/admin/sleeping-clusters.md). It has an effect only with edge.enabled and rbac.create.
+  enabled: true
+  replicas: 2
+  # Placeholder pods keep this share of the sleepers' memory free for their wakes. 0 turns them off.
+  headroomPercent: 5
+  # What one placeholder requests. It should be at least what your usual sleeper does.
+  headroomPodMiB: 640
+  headroomPodCpuMillis: 200
+  memoryMiB: 256
+  cpuMillis: 20
+  resources: {}
+  podLabels: {}
+  podAnnotations: {}
+
 backupStore:
   # An S3 store for engines' backups.
   enabled: false

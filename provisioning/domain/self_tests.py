@@ -24,6 +24,7 @@ class Check(StrEnum):
     ISOLATION = "isolation"
     BACKUP = "backup"
     RESTORE = "restore"
+    WAKE = "wake"
     CLEANUP = "cleanup"
 
 
@@ -60,6 +61,8 @@ class CheckResult:
 def judge(results: Iterable[CheckResult]) -> Outcome:
     """Return the outcome of a whole test. It has failed unless every check that applies was made."""
     by_check = {result.check: result.outcome for result in results}
+    # Flowplane 0.4.0 stored its tests without this check.
+    by_check.setdefault(Check.WAKE, Outcome.NOT_APPLICABLE)
     outcomes = {by_check.get(check) for check in Check} - {Outcome.PASSED, Outcome.NOT_APPLICABLE}
     if not outcomes:
         return Outcome.PASSED
@@ -92,6 +95,10 @@ _COMMON_ADVICE = {
     Check.CLIENT: (
         "Compare the clocks of the database and the engine’s machine. FLOWPLANE_MASTER_KEYS must be the same in all "
         "of Flowplane’s processes."
+    ),
+    Check.WAKE: (
+        "Check the pods and the log of the Deployment waker. Clients must connect through the edge of Flowplane’s "
+        "chart. With waker.enabled=false, unused clusters only doze."
     ),
     Check.RESTORE: f"Engines need the rights s3:GetObject and s3:ListBucket. Check {_STORE}.",
 }

@@ -31,6 +31,8 @@ class EdgeLoad(NamedTuple):
 
     used_share: float
     refused: int
+    # No client of a sleeping cluster gets through then.
+    lacks_waker: bool
 
 
 def keep_edge_states() -> None:
@@ -39,7 +41,7 @@ def keep_edge_states() -> None:
     crowded = set()
     for region, address in settings.EDGE_HEALTH.items():
         load = _read_load(*address)
-        if load is None or load.used_share >= FULL_SHARE:
+        if load is None or load.used_share >= FULL_SHARE or load.lacks_waker:
             down.add(region)
         elif load.refused or load.used_share > CROWDED_SHARE:
             crowded.add(region)
@@ -77,6 +79,7 @@ def _read_load(host: str, port: int) -> EdgeLoad | None:
     try:
         with urllib3.HTTPConnectionPool(host, port, timeout=_TIMEOUT_SECONDS, retries=1) as pool:
             figures = pool.request("GET", "/", redirect=False).json()
-        return EdgeLoad(figures["connections"] / figures["limit"], int(figures["refused"]))
+        used_share = figures["connections"] / figures["limit"]
+        return EdgeLoad(used_share, int(figures["refused"]), figures.get("lacks_waker") is True)
     except (urllib3.exceptions.HTTPError, ValueError, LookupError, TypeError, ZeroDivisionError):
         return None

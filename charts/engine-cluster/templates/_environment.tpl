@@ -69,6 +69,14 @@
       name: {{ $secret.existingSecret | default "cluster-secret" | quote }}
       key: {{ and $secret.existingSecret $secret.key | default "secret" | quote }}
 {{- end }}
+{{- if not (or (include "engine-cluster.hasPeers" .) (regexMatch "^v?1\\.[0-8]\\.[0-9]" .Values.release.version)) }}
+{{- /* A node that has closed its port to fall asleep must tell a restart of its container from a wake. */}}
+- name: FLOWPLANE_ENGINE_POD_UID
+  valueFrom:
+    fieldRef:
+      apiVersion: v1
+      fieldPath: metadata.uid
+{{- end }}
 {{- if include "engine-cluster.usesProxy" . }}
 {{- include "shared.proxyVariables" (dict "proxy" .Values.outboundProxy "prefix" "FLOWPLANE_ENGINE_") }}
 {{- with .Values.outboundProxy.existingSecret }}

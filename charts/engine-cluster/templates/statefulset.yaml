@@ -110,8 +110,9 @@ spec:
             successThreshold: 1
           resources:
             requests:
-              cpu: {{ include "shared.cores" .Values.size.cpuMillis | quote }}
-              memory: {{ include "shared.mebibytes" .Values.size.memoryMiB | quote }}
+              {{- $percent := (.Values.sleep).requestPercent | default 100 }}
+              cpu: {{ include "shared.cores" (div (mul .Values.size.cpuMillis $percent) 100) | quote }}
+              memory: {{ include "shared.mebibytes" (div (mul .Values.size.memoryMiB $percent) 100) | quote }}
             limits:
               {{- with ((.Values.resources).limits).cpu }}
               cpu: {{ include "shared.cores" (include "shared.millis" .) | quote }}

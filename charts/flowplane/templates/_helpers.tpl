@@ -91,6 +91,17 @@ flowplane-{{ .Release.Namespace }}
 {{ if not .Values.region.kubeconfigSecret }}yes{{ end }}
 {{- end }}
 
+{{/* How many clients one pod of the edge takes. */}}
+{{- define "flowplane.edgeConnections" -}}
+{{- $fitting := ternary (div (mul (int .memoryMiB) 1000) 32) 4000 (empty ((.resources).limits).memory) -}}
+{{ int (.maxConnections | default $fitting) }}
+{{- end }}
+
+{{/* Whether clusters can sleep. The waker needs this chart's edge, and the rights that this chart gives it. */}}
+{{- define "flowplane.hasWaker" -}}
+{{ if and (.Values.waker).enabled (.Values.edge).enabled .Values.rbac.create (include "flowplane.runsEngines" .) }}yes{{ end }}
+{{- end }}
+
 {{/* A process's `resources`, with its cpuMillis and memoryMiB as defaults. */}}
 {{- define "flowplane.resources" -}}
 {{- /* A limit below the request would be refused. */ -}}
@@ -130,10 +141,10 @@ automountServiceAccountToken: {{ .token | default false }}
 enableServiceLinks: false
 {{- include "shared.pullSecrets" .root }}
 {{ include "shared.podSecurityContext" . }}
-{{- $scheduling := deepCopy .root.Values.scheduling }}
+{{- $scheduling := deepCopy (.scheduling | default .root.Values.scheduling) }}
 {{- if include "flowplane.usesMailbox" . }}
 {{- $scheduling = merge $scheduling (include "flowplane.besideMailbox" . | fromYaml) }}
-{{- else if has .component (list "web" "worker" "clock" "watch" "edge") }}
+{{- else if has .component (list "web" "worker" "clock" "watch" "edge" "waker") }}
 {{- $scheduling = merge $scheduling (include "flowplane.spread" . | fromYaml) }}
 {{- end }}
 {{- include "shared.scheduling" (dict "scheduling" $scheduling "selector" (include "flowplane.selector" .)) }}

@@ -13,6 +13,9 @@ policies also get the pods of this release that engines talk to.
 {{- $edge := include "flowplane.peer" (dict "root" . "component" "edge") | fromJson -}}
 {{- $_ := set $values "networkPolicy" (set $policy "clientsFrom" (append ($policy.clientsFrom | default list) $edge)) -}}
 {{- end -}}
+{{- if include "flowplane.hasWaker" . -}}
+{{- $values = merge $values (dict "sleep" (dict "wakerNamespace" .Release.Namespace)) -}}
+{{- end -}}
 {{- if (.Values.trial.store).enabled -}}
 {{- $store := include "flowplane.peer" (dict "root" . "component" "trial-store") | fromJson -}}
 {{- $values = merge $values (dict "backupStore" (dict "network" (dict "peers" (list $store) "port" 9000))) -}}

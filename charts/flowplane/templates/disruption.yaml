@@ -1,6 +1,7 @@
 {{- $root := . -}}
 {{- $components := list "web" "worker" "clock" -}}
 {{- if (.Values.edge).enabled }}{{ $components = append $components "edge" }}{{ end -}}
+{{- if include "flowplane.hasWaker" . }}{{ $components = append $components "waker" }}{{ end -}}
 {{- range $components }}
 {{- if gt (int (get $root.Values .).replicas) 1 }}
 ---

@@ -1,7 +1,6 @@
 {{- if (.Values.edge).enabled }}
 {{- $edge := .Values.edge }}
-{{- $fitting := ternary (div (mul (int $edge.memoryMiB) 1000) 32) 4000 (empty (($edge.resources).limits).memory) }}
-{{- $connections := int ($edge.maxConnections | default $fitting) }}
+{{- $connections := int (include "flowplane.edgeConnections" $edge) }}
 {{- $isStandalone := .Values.trial.standalone }}
 {{- $configuration := .Files.Get "files/edge.cfg" }}
 {{- if $isStandalone }}{{ $configuration = print $configuration "\n" (.Files.Get "files/trial-edge.cfg") }}{{ end }}
@@ -48,6 +47,9 @@ spec:
             - {name: MAX_CONNECTIONS, value: {{ $connections | quote }}}
             - {name: CLUSTER_CONNECTIONS, value: {{ int ($edge.maxConnectionsPerCluster | default 2000) | quote }}}
             - {name: TOTAL_CONNECTIONS, value: {{ add $connections 700 | quote }}}
+            {{- if include "flowplane.hasWaker" . }}
+            - {name: WAKER, value: "waker.{{ .Release.Namespace }}.svc.{{ $edge.clusterDomain }}:1080"}
+            {{- end }}
           ports:
             - {name: clients, containerPort: 26500, protocol: TCP}
             - {name: internal, containerPort: 26501, protocol: TCP}

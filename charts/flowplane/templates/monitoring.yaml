@@ -35,6 +35,21 @@ spec:
       path: /metrics
       interval: {{ $monitor.interval | default "30s" }}
 {{- end }}
+{{- if and $monitor.enabled (include "flowplane.hasWaker" .) }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  {{- include "flowplane.metadata" (dict "root" . "component" "waker" "labels" $monitor.labels) | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "flowplane.selector" (dict "root" . "component" "waker") | nindent 6 }}
+  endpoints:
+    - port: metrics
+      path: /metrics
+      interval: {{ $monitor.interval | default "30s" }}
+{{- end }}
 {{- if $rule.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1

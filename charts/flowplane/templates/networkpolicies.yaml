@@ -38,7 +38,7 @@ spec:
     {{- include "shared.extraEgress" . | nindent 4 }}
 {{- end }}
 {{- $peers := dict "engines" (include "flowplane.enginePeer" . | fromJson) }}
-{{- range list "web" "worker" "clock" "edge" "trial-store" }}
+{{- range list "web" "worker" "clock" "edge" "waker" "trial-store" }}
 {{- $_ := set $peers . (include "flowplane.peer" (dict "root" $root "component" .) | fromJson) }}
 {{- end }}
 {{- $webFrom := concat ($policy.webFrom | default list) ($policy.metricsFrom | default list) }}
@@ -164,6 +164,10 @@ spec:
 {{- $destinations = append $destinations (dict "name" "trial-console" "target" (dict "peers" (list $peers.web) "port" 8000) "from" (list "edge")) }}
 {{- else }}
 {{- $destinations = append $destinations (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) }}
+{{- end }}
+{{- if include "flowplane.hasWaker" . }}
+{{- $destinations = append $destinations (dict "name" "waker-kubernetes-api" "target" $api "from" (list "waker")) }}
+{{- $destinations = append $destinations (dict "name" "edge-waker" "target" (dict "peers" (list $peers.waker) "port" 1080) "from" (list "edge")) }}
 {{- end }}
 {{- if (.Values.edge).enabled }}
 {{- $destinations = append $destinations (dict "name" "edge-clients" "target" (dict "peers" (list $peers.edge) "port" 26500) "from" (list "web" "worker" "clock")) }}

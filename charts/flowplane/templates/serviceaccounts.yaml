@@ -2,9 +2,10 @@
 {{- $names := list "web" "worker" "clock" "watch" "migration" -}}
 {{- if include "flowplane.hasTrialServers" . }}{{ $names = append $names "trial" }}{{ end -}}
 {{- if (.Values.edge).enabled }}{{ $names = append $names "edge" }}{{ end -}}
+{{- if include "flowplane.hasWaker" . }}{{ $names = append $names "waker" }}{{ end -}}
 {{- range $names }}
-{{- /* The annotations may grant a cloud identity, which a proxy that faces clients must not have. */}}
-{{- $annotations := ternary dict ($root.Values.serviceAccount).annotations (eq . "edge") }}
+{{- /* The annotations may grant a cloud identity, which the processes that face clients must not have. */}}
+{{- $annotations := ternary dict ($root.Values.serviceAccount).annotations (has . (list "edge" "waker")) }}
 ---
 # Pods that need a token opt in through their spec.
 apiVersion: v1

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
 from common.errors import Permanent, Temporary
@@ -151,6 +151,20 @@ def apply_stateful_set(api: Api, fenced: FencedNamespace, stateful_set: Object) 
         )
 
     return retry_on_conflict(api, fenced, stateful_set, write)
+
+
+def patch_stateful_set(
+    api: Api, fenced: FencedNamespace, cell: Workload, annotations: Mapping[str, str | None], *, replicas: int
+) -> None:
+    """Set a cell's replicas and annotations in one write. See `retry_on_conflict`."""
+    stateful_set = cell.stateful_set
+    assert stateful_set is not None
+
+    def write(version: str) -> None:
+        change = {"metadata": {"resourceVersion": version, "annotations": annotations}, "spec": {"replicas": replicas}}
+        api.merge(STATEFUL_SET, fenced.namespace, name_in(stateful_set), change)
+
+    retry_on_conflict(api, fenced, stateful_set, write)
 
 
 def retry_on_conflict(

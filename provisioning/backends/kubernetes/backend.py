@@ -22,7 +22,7 @@ from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
-from provisioning.backends.kubernetes import apply, fence, reservation, system
+from provisioning.backends.kubernetes import apply, fence, reservation, sleep, system
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.checks.image_checks import find_unverified
 from provisioning.backends.kubernetes.checks.probes import KubernetesProbes
@@ -58,6 +58,7 @@ from provisioning.backends.kubernetes.objects.names import (
     REMOVING,
     RESERVED,
     TLS,
+    WAKE_AT,
     cell_in,
     namespace_of,
     pod_of,
@@ -79,6 +80,7 @@ from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredRelease,
+    Lifecycle,
     ObservedCluster,
     ObservedUsage,
 )
@@ -214,8 +216,11 @@ class KubernetesBackend:
         return volumes.explain_wait_in_place(awaited)
 
     def end_reservation(self, desired: DesiredCluster, *, fencing_token: int) -> None:
-        """See `ClusterBackend`."""
-        reservation.delete_placeholders(self._api, self._writer.acquire(desired, fencing_token))
+        """See `ClusterBackend`. Also removes a used wake time, with which a later outage would pass for a wake."""
+        fenced = self._writer.acquire(desired, fencing_token)
+        if (workload := read_workload(self._api, desired.cluster_id)).has_woken:
+            apply.patch_stateful_set(self._api, fenced, workload, {WAKE_AT: None}, replicas=workload.replicas)
+        reservation.delete_placeholders(self._api, fenced)
         fence.acquire(self._api, desired.cluster_id, fencing_token, {RESERVED: None})
 
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -230,6 +235,7 @@ class KubernetesBackend:
         """
         # Check first, so that a refusal does not leave an empty namespace behind.
         self.check_move(desired)
+        sleep.require_headroom(self._api, self._settings.waker_namespace, desired)
         fenced = self._writer.acquire_or_create(desired, fencing_token)
         needed = max(nodes, default=0) + 1
         if fenced.is_new:
@@ -295,7 +301,20 @@ class KubernetesBackend:
                 self._writer.delete_pods(fenced, named)
         else:
             for cell in workload.cells:
-                self._writer.stop_cell(fenced, cell)
+                self._writer.stop_cell(fenced, cell, is_restart=desired.lifecycle is Lifecycle.RUNNING)
+
+    def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:
+        """See `CanSleep`. Nothing falls asleep while the waker is down."""
+        if not sleep.has_ready_waker(self._api, self._settings.waker_namespace):
+            return False
+        fenced = self._writer.acquire(desired, fencing_token)
+        workload = read_workload(self._api, desired.cluster_id)
+        return sleep.put_to_sleep(self._api, fenced, workload, self._node(desired, fenced, 0))
+
+    def wake(self, desired: DesiredCluster, *, fencing_token: int) -> None:
+        """See `CanSleep`. A node that has only closed its port opens it again within a minute."""
+        fenced = self._writer.acquire(desired, fencing_token)
+        sleep.wake(self._api, fenced, read_workload(self._api, desired.cluster_id))
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Desired nodes are left alone. A deleted claim stays until its pod is gone."""

@@ -161,6 +161,8 @@ class Charts:
             "updateStrategy": "OnDelete",
             "podAnnotations": {SETTINGS_DIGEST: self._settings.start_digest},
         }
+        if not desired.sleeps_when_unused and value_at(self._settings.values, "sleep.requestPercent"):
+            fixed["sleep"] = {"requestPercent": 100}
         if desired.message_partitions:
             fixed["size"]["messagePartitions"] = desired.message_partitions
         if desired.size.cells > 1:

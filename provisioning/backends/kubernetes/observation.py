@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
 
+from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.cluster import (
     choose_loss,
     choose_message,
@@ -26,6 +27,7 @@ from provisioning.backends.engine.node import (
     NodeStatus,
     Transfer,
     find_restore_failure,
+    report_of_sleeper,
 )
 from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.data_checks import would_lose_data
@@ -36,6 +38,7 @@ from provisioning.backends.kubernetes.objects.kinds import Object, annotations_i
 from provisioning.backends.kubernetes.objects.names import RESERVED
 from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.sleep import find_phase
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
@@ -108,6 +111,7 @@ class Observation:
         self._workload = objects.workload
         self._pods = objects.workload.live_pods
         self._is_replicated = desired.size.replication_factor > 1
+        self.sleep_phase = find_phase(desired, objects.workload, objects.now)
 
     def report(self) -> ObservedCluster:
         """Return the observed state for the planner."""
@@ -115,6 +119,9 @@ class Observation:
         absent = ObservedCluster(release=ReleaseState.FAILED if missing else ReleaseState.READY, release_detail=missing)
         if self._objects.namespace is None:
             return absent
+        absent = replace(absent, can_sleep=bool(self._settings.waker_namespace), wakes_slowly=True)
+        if self.sleep_phase is not None:
+            return self._report_sleeper(absent, self.sleep_phase)
         pods = self._workload.pods
         download = self._download
         backup, backup_detail = most_advanced(state.backup for state in self._objects.nodes.values())
@@ -133,7 +140,7 @@ class Observation:
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
             has_outdated_settings=any(map(self._has_outdated_settings, self._workload.awaited_pods.values())),
-            has_reservation=RESERVED in annotations_in(self._objects.namespace),
+            has_reservation=RESERVED in annotations_in(self._objects.namespace) or self._workload.has_woken,
             waits_for=self._waits_for() or download.message or backup_detail or self._explain_expansion(),
             observe_requests=self._count_requests(),
             endpoint=self._endpoint(),
@@ -152,6 +159,34 @@ class Observation:
         observed = with_damage(observed, self._desired.size, self._damaged_nodes)
         return with_loss(observed, self._desired, choose_loss(self._desired, reports))
 
+    def _report_sleeper(self, absent: ObservedCluster, phase: SleepPhase) -> ObservedCluster:
+        """Describe the node as its template will start it."""
+        template = self._workload.template
+        node = ObservedNode(
+            0,
+            running=True,
+            responds=True,
+            healthy=True,
+            has_caught_up=True,
+            is_single=True,
+            digest=template.digest,
+            release=template.release,
+            has_desired_data=template.has_data(self._desired.data),
+            lacks_disk=0 in self._small_claims,
+        )
+        observed = replace(
+            absent,
+            exists=True,
+            nodes=(node,),
+            drift=self._objects.drift,
+            may_lack_isolation=self._objects.may_lack_isolation,
+            observe_requests=self._count_requests(),
+            endpoint=self._endpoint(),
+            restarts=self._workload.starts,
+        )
+        reports = {0: report_of_sleeper(phase)}
+        return with_health(with_reports(observed, self._desired, reports), self._desired, reports)
+
     def _count_requests(self) -> int:
         """Each further node is asked for its status. Disruption budgets and further StatefulSets need a list each."""
         size = self._desired.size
@@ -159,7 +194,9 @@ class Observation:
 
     @property
     def is_steady(self) -> bool:
-        """Whether the pods are ready and match the desired state, so that drift should be checked."""
+        """Whether the pods are ready and match the desired state or it sleeps, so that drift should be checked."""
+        if self.sleep_phase is SleepPhase.ASLEEP:
+            return self._workload.template.is_current(self._desired)
         pods = self._workload.staying_pods.values()
         return bool(pods) and all(pod.is_ready and pod.is_current(self._desired) for pod in pods)
 

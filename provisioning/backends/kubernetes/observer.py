@@ -106,7 +106,7 @@ class ClusterObserver:
         return replace(observed, client_failure=self._find_client_failure(observed))
 
     def _find_client_failure(self, observed: ObservedCluster) -> str:
-        if not observed.available or observed.endpoint is None or observed.frozen_for:
+        if not observed.available or observed.endpoint is None or observed.frozen_for or observed.sleep.is_away:
             return ""
         if self.settings.checks_edge:
             return find_client_failure(observed.endpoint.grpc, self.settings.ca_cert)
@@ -122,7 +122,8 @@ class ClusterObserver:
         name = name_in(namespace)
         if initial.needs_warnings:
             objects = replace(objects, warnings=self.api.find(EVENT, name, fields="type=Warning").items)
-        objects = replace(objects, nodes=query_nodes(self.api, name, desired, objects.workload))
+        if initial.sleep_phase is None:
+            objects = replace(objects, nodes=query_nodes(self.api, name, desired, objects.workload))
         is_terminating = bool(meta(namespace).get("deletionTimestamp"))
         if desired.lifecycle is Lifecycle.RUNNING and not is_terminating and self._is_drift_check_due(desired, initial):
             drift, may_lack_isolation = self._find_drift(desired, objects, name)
@@ -151,7 +152,8 @@ class ClusterObserver:
         self.settings.require_image()
         workload = objects.workload
         inputs = workload.render_input(desired)
-        skipped = WORKLOAD_KINDS if workload.awaits_restart(desired) else frozenset()
+        is_asleep = workload.wake_at is not None and not workload.replicas
+        skipped = WORKLOAD_KINDS if is_asleep or workload.awaits_restart(desired) else frozenset()
         # The set of kinds does not depend on cluster-specific values.
         kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs) if obj["kind"] not in skipped}
         extra = extra_metadata(self.settings.values, desired.cluster_id)

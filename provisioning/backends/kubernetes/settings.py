@@ -131,6 +131,11 @@ class KubernetesSettings:
         return str(value_at(self.values, "edge.kind", "none"))
 
     @property
+    def waker_namespace(self) -> str:
+        """Where the region's waker runs, or "" if it has none, or clients take another way than past it."""
+        return str(value_at(self.values, "sleep.wakerNamespace") or "") if self.edge == "none" else ""
+
+    @property
     def source_namespaces(self) -> tuple[str, ...]:
         """The namespaces that referenced Secrets and ConfigMaps are copied from, in search order."""
         is_inside = self.kubeconfig is None and _OWN_NAMESPACE.exists()

@@ -17,11 +17,13 @@ from provisioning.backends.kubernetes.objects.kinds import (
     annotations_in,
     meta,
     name_in,
+    time_in,
 )
 from provisioning.backends.kubernetes.objects.names import (
     CLAIM_PREFIX,
     ENGINE,
     STARTS,
+    WAKE_AT,
     cell_in,
     is_former_claim,
     namespace_of,
@@ -99,6 +101,16 @@ class Workload:
     @property
     def starts(self) -> int:
         return int(annotations_in(self.stateful_set or {}).get(STARTS, 0))
+
+    @property
+    def wake_at(self) -> int | None:
+        """The wake time of its sleep. The waker cannot remove it, so it outlasts a wake until a reconciliation."""
+        return time_in(self.stateful_set or {}, WAKE_AT)
+
+    @property
+    def has_woken(self) -> bool:
+        """Whether it serves again, and still has its wake time."""
+        return self.wake_at is not None and self.replicas > 0 and any(pod.is_ready for pod in self.pods.values())
 
     @property
     def live_pods(self) -> Mapping[int, Pod]:

@@ -29,6 +29,8 @@ from provisioning.backends.kubernetes.objects.names import (
     MANIFEST,
     REMOVING,
     RESERVED,
+    STOPPED_FOR_RESTART_AT,
+    WAKE_AT,
     namespace_of,
 )
 from provisioning.backends.kubernetes.objects.pods import Pod
@@ -112,20 +114,17 @@ class ClusterWriter:
             apply.apply_objects(self.api, fenced, others)
             raise lost_secret_error()
 
-    def stop_cell(self, fenced: FencedNamespace, cell: Workload) -> None:
+    def stop_cell(self, fenced: FencedNamespace, cell: Workload, *, is_restart: bool) -> None:
         """Stop all pods of a cell, and keep their volumes."""
         if cell.stateful_set is None:
             # The StatefulSet was deleted manually, so nothing else would stop the pods.
             self.delete_pods(fenced, cell.pods.values())
             return
-        name = name_in(cell.stateful_set)
-
-        def scale_down(version: str) -> None:
-            change = {"metadata": {"resourceVersion": version}, "spec": {"replicas": 0}}
-            self.api.merge(STATEFUL_SET, fenced.namespace, name, change)
-
-        if cell.replicas:
-            apply.retry_on_conflict(self.api, fenced, cell.stateful_set, scale_down)
+        if cell.replicas or cell.wake_at is not None:
+            # Without its wake time, the waker never starts it. The edge holds new connections through a restart.
+            stopped_at = str(int(self.api.now.timestamp())) if is_restart else None
+            annotations = {WAKE_AT: None, STOPPED_FOR_RESTART_AT: stopped_at}
+            apply.patch_stateful_set(self.api, fenced, cell, annotations, replicas=0)
 
     def delete_pods(self, fenced: FencedNamespace, pods: Iterable[Pod]) -> None:
         """Delete these pods, unless they have been replaced."""

@@ -12,12 +12,13 @@ from django.conf import settings
 
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor, trust
-from provisioning.backends.base import HasProbes
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.base import CanSleep, HasProbes
+from provisioning.backends.engine.node import Node, NodeStatus
 from provisioning.backends.engine.sample_client import CertificateRejected, SampleClient
 from provisioning.backends.kubernetes.chart_errors import ChartRefused
 from provisioning.domain.operator_notes import with_plain_notes
 from provisioning.domain.self_tests import Check, CheckResult, Outcome, advise, blame_start
+from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
 from provisioning.models import SelfTest
 from provisioning.services.self_tests.temporary_cluster import TEST_TOKEN, DrivenCluster, Waiter
@@ -27,6 +28,9 @@ from tenants import tokens
 BRIEF_SECONDS = 30.0
 # A controller that undoes an apply needs a moment for that.
 DRIFT_SECONDS = 5.0
+# The Java client gives up after 10 s.
+SLOW_WAKE_SECONDS = 8.0
+_DOZE_SECONDS = 5
 
 Finding = tuple[Outcome, str]
 
@@ -94,6 +98,7 @@ class _Checks:
         yield self._make(Check.ISOLATION, self._check_isolation)
         yield self._make(Check.BACKUP, self._check_backup)
         yield self._make(Check.RESTORE, self._check_restore)
+        yield self._make(Check.WAKE, self._check_wake)
 
     def _make(self, check: Check, find: Callable[[], Finding]) -> CheckResult:
         try:
@@ -232,6 +237,36 @@ class _Checks:
         if not self._has_instance(self._instance_key) or self._has_instance(later_key):
             raise Permanent("After the restore, the engine has other instances than it had at the backup.")
         return Outcome.PASSED, "The instance from before the backup is there, and a later one is gone."
+
+    def _check_wake(self) -> Finding:
+        backend, desired = self._backend, self._cluster.desired
+        can_sleep = self._probes is not None and self._brief.retry(lambda: backend.observe(desired)).can_sleep
+        if not can_sleep or not isinstance(backend, CanSleep):
+            return Outcome.NOT_APPLICABLE, "The region has no waker."
+        if reason := explain_inability(self._release, desired.size.nodes):
+            return Outcome.NOT_APPLICABLE, reason
+        if self._instance_key is None:
+            return Outcome.NOT_CHECKED, "This check needs a client."
+        self._brief.retry(lambda: Node(self._backend.reach_node(self._test.pk, 0)).allow_dozing(_DOZE_SECONDS))
+        self._patient.retry(lambda: self._fall_asleep(backend))
+        self._patient.retry(self._require_stopped)
+        began = time.monotonic()
+        if not self._has_instance(self._instance_key):
+            raise Permanent("The engine has lost an instance in its sleep.")
+        seconds = time.monotonic() - began
+        message = f"A client’s call has woken the sleeping cluster in {seconds:.1f} s."
+        if seconds > SLOW_WAKE_SECONDS:
+            return Outcome.WARNING, f"{message} Some clients give up sooner, and must repeat their first call."
+        return Outcome.PASSED, message
+
+    def _fall_asleep(self, backend: CanSleep) -> None:
+        if not backend.sleep(self._cluster.desired, fencing_token=TEST_TOKEN):
+            raise Temporary("The cluster has not fallen asleep. Its engine is busy, or no waker is ready.")
+
+    def _require_stopped(self) -> None:
+        # A log goes with its pod.
+        if self._backend.read_log(self._test.pk, 0):
+            raise Temporary("The sleeping cluster still has its pod.")
 
     def _has_instance(self, key: int) -> bool:
         assert self._client is not None

@@ -90,6 +90,8 @@ def test_the_self_test_fits_into_the_clocks_pod_and_leaves_nothing(
         terminal.run(commands.SELF_TEST)
     assert eventually(lambda: "Cleanup" in read_results(), seconds=2 * WAIT_SECONDS), read_results()
     others = {check: outcome for check, outcome in read_results().items() if outcome != "Passed"}
+    # On a busy machine, a wake is slow enough for a warning.
+    assert others.pop("Wake", "Warning") == "Warning"
     assert others == dict.fromkeys(("Scoped key", "Address", "Certificate"), "Warning")
     assert list_objects() <= before | {"namespace/flowplane-system"}
     (clock,) = kubernetes.inside("flowplane").get("pods", "-l", "app.kubernetes.io/component=clock")["items"]

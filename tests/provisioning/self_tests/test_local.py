@@ -30,7 +30,7 @@ def test_a_sound_region_passes_with_three_nodes(add_region, open_folder, region_
         test = run_self_test("north", "--size=resilient")
 
         assert test.state == "passed"
-        assert checks_with(test, "not_applicable") == ["drift", "isolation"]
+        assert checks_with(test, "not_applicable") == ["drift", "isolation", "wake"]
         assert not list(backend.inventory())
         assert list(backend.bucket().keys("")) == ["scoped-keys"]
         assert not Cluster.objects.exists()
@@ -68,6 +68,6 @@ def test_the_clock_cleans_up_after_a_killed_command(committed, backup_store, mon
     assert runs.has_abandoned()
     runs.end_abandoned()
 
-    assert checks_with(SelfTest.objects.get(), "not_checked") == ["restore"]
+    assert checks_with(SelfTest.objects.get(), "not_checked") == ["restore", "wake"]
     assert test.pk not in {found.cluster_id for found in backend.inventory()} | backend.bucket().cluster_ids()
     assert not Orphan.objects.filter(cluster_id=test.pk).exists()

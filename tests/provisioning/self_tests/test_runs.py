@@ -58,7 +58,7 @@ def test_an_operator_requests_a_test_and_reads_its_results(region):
     assert "The store does not answer.<br>Check FLOWPLANE_BACKUP_S3_ENDPOINT" in site.get(page).text
     shown = api.get("/api/v1/operator/regions/pretend").json()["self_test"]
     assert shown["state"] == "failed"
-    assert [check["outcome"] for check in shown["checks"][-3:]] == ["failed", "not_checked", "passed"]
+    assert [check["outcome"] for check in shown["checks"][-4:]] == ["failed", "not_checked", "not_applicable", "passed"]
     assert not runs.has_queued()
 
 
@@ -121,7 +121,7 @@ def test_isolation_does_not_pass_if_its_pod_cannot_run(region, monkeypatch):
 
 def test_ctrl_c_cleans_up(region, monkeypatch):
     monkeypatch.setattr(region, "restore", Mock(side_effect=KeyboardInterrupt))
-    assert checks_with(run_self_test("pretend"), "not_checked") == ["restore"]
+    assert checks_with(run_self_test("pretend"), "not_checked") == ["restore", "wake"]
     assert not region.clusters
     assert not region.store.objects
 

@@ -107,7 +107,15 @@ class Api:
         self, kind: Kind, namespace: str = "", *, selector: str = "", fields: str = "", is_metadata_only: bool = False
     ) -> Listing:
         """List the objects of a kind, in one namespace or in all namespaces."""
-        items: list[Object] = []
+        pages = list(
+            self.read_pages(kind, namespace, selector=selector, fields=fields, is_metadata_only=is_metadata_only)
+        )
+        return Listing(tuple(item for page in pages for item in page.items), pages[-1].resource_version)
+
+    def read_pages(
+        self, kind: Kind, namespace: str = "", *, selector: str = "", fields: str = "", is_metadata_only: bool = False
+    ) -> Iterator[Listing]:
+        """Yield what `find` returns page by page, for a list that would take too much memory."""
         page_size = METADATA_PAGE_SIZE if is_metadata_only else PAGE_SIZE
         query = {"limit": str(page_size), "labelSelector": selector, "fieldSelector": fields}
         accept = METADATA_ONLY.format(list="List") if is_metadata_only else "application/json"
@@ -115,10 +123,10 @@ class Api:
             page = self._request_json(
                 ApiRequest("GET", kind.path(namespace), f"list of {kind.plural}", query, accept=accept)
             )
-            items += page.get("items") or ()
             metadata = page.get("metadata") or {}
+            yield Listing(tuple(page.get("items") or ()), str(metadata.get("resourceVersion", "")))
             if not metadata.get("continue"):
-                return Listing(tuple(items), str(metadata.get("resourceVersion", "")))
+                return
             query = {**query, "continue": str(metadata["continue"])}
 
     def create(self, kind: Kind, namespace: str, obj: Object) -> Object:
@@ -151,6 +159,12 @@ class Api:
         return self._request_json(
             ApiRequest("PATCH", path, subject, query, change, content_type="application/merge-patch+json")
         )
+
+    def scale(self, kind: Kind, namespace: str, name: str, replicas: int, *, version: str = "") -> None:
+        """Set an object's replicas, with no right to the rest of it. Raise `ObjectChanged` if `version` is outdated."""
+        change = {"metadata": {"resourceVersion": version} if version else {}, "spec": {"replicas": replicas}}
+        path, subject = f"{kind.path(namespace, name)}/scale", f"{kind.name} {name}"
+        self._request_json(ApiRequest("PATCH", path, subject, {}, change, content_type="application/merge-patch+json"))
 
     def edit(self, kind: Kind, namespace: str, name: str, operations: Sequence[Mapping[str, Any]]) -> Object:
         """Apply a JSON patch (RFC 6902) atomically. Raise `ObjectInvalid` if an operation fails."""
@@ -189,8 +203,10 @@ class Api:
             if version and not _UID_MISMATCH.search(error.internal):
                 raise
 
-    def watch(self, kind: Kind, selector: str, resource_version: str) -> Iterator[tuple[str, Object]]:
-        """Yield (event type, metadata) after a version, including bookmarks, until the server closes the watch.
+    def watch(
+        self, kind: Kind, selector: str, resource_version: str, *, is_metadata_only: bool = True
+    ) -> Iterator[tuple[str, Object]]:
+        """Yield (event type, object) after a version, including bookmarks, until the server closes the watch.
 
         Raises:
             VersionExpired: the version is too old. The caller must list again.
@@ -203,7 +219,7 @@ class Api:
             "resourceVersion": resource_version,
             "timeoutSeconds": str(WATCH_SECONDS),
         }
-        accept = METADATA_ONLY.format(list="")
+        accept = METADATA_ONLY.format(list="") if is_metadata_only else "application/json"
         request = ApiRequest("GET", kind.path(), f"watch of {kind.plural}", query, accept=accept)
         self._throttle.take_token()
         timeout = urllib3.Timeout(connect=2.0, read=WATCH_IDLE_SECONDS)

@@ -14,6 +14,7 @@ import queue
 import random
 import threading
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field
 from uuid import UUID
@@ -48,43 +49,24 @@ REPORT_AGE_SECONDS = 5.0
 JITTER_SECONDS = 2.0
 
 
-@dataclass
-class Reflector:
-    """Lists and watches one kind of object.
-
-    Attributes:
-        terminating: the clusters whose namespace is being deleted, shared by all reflectors of a watch. Only events on
-            the namespace itself are reported for these clusters.
-        is_abandoned: the region does not allow this watch, and the others continue without it.
-    """
+class Follower(ABC):
+    """Lists one kind of object, and then watches it. A subclass keeps what it needs of the objects."""
 
     api: Api
     kind: Kind
-    changes: queue.SimpleQueue[UUID | BaseException]
-    terminating: set[UUID]
-    last_contact_at: float = -math.inf
-    is_abandoned: bool = False
-    _known: dict[str, tuple[str, UUID]] = field(default_factory=dict)
-    _version: str = ""
+    selector = CLUSTER
+    is_metadata_only = True
+    last_contact_at = -math.inf
+    _version = ""
 
-    def run(self, stopped: threading.Event) -> None:
-        """Watch until `stopped` is set. A fatal error is put on the queue."""
-        try:
-            self._follow(stopped)
-        except BaseException as error:  # noqa: BLE001 - error boundary: a failed reflector must stop the watch
-            if self.kind is DISRUPTION_BUDGET and isinstance(error, Permanent):
-                # A role written for single nodes lacks this permission. Periodic checks still find a changed budget.
-                logger.warning("%s are not watched: %s", self.kind.plural, error.message)
-                self.is_abandoned = True
-            else:
-                self.changes.put(error)
-
-    def _follow(self, stopped: threading.Event) -> None:
+    def follow(self, stopped: threading.Event) -> None:
+        """Watch until `stopped` is set. Raises `Permanent` if the region does not allow that."""
         pause = RETRY_SECONDS
         while not stopped.is_set():
             try:
                 if not self._version:
-                    self._list()
+                    self._version = self._list()
+                    self.last_contact_at = time.monotonic()
                 contact_at = self.last_contact_at
                 self._watch(stopped)
                 if self.last_contact_at > contact_at:
@@ -100,7 +82,60 @@ class Reflector:
                 stopped.wait(max(pause, error.retry_after_seconds if not isinstance(error, RegionUnreachable) else 0))
                 pause = min(pause * 2, MAX_RETRY_SECONDS)
 
-    def _list(self) -> None:
+    def _watch(self, stopped: threading.Event) -> None:
+        opened_at = time.monotonic()
+        for event, obj in self.api.watch(
+            self.kind, self.selector, self._version, is_metadata_only=self.is_metadata_only
+        ):
+            if stopped.is_set():
+                return
+            self.last_contact_at = time.monotonic()
+            self._version = str(meta(obj).get("resourceVersion", self._version))
+            if event != "BOOKMARK":
+                self._handle(event, obj)
+        # A watch that ran until its timeout counts as contact. One that a proxy closed immediately does not.
+        if time.monotonic() - opened_at >= WATCH_SECONDS / 2:
+            self.last_contact_at = time.monotonic()
+
+    @abstractmethod
+    def _list(self) -> str:
+        """Read all objects, and return the version of that list."""
+
+    @abstractmethod
+    def _handle(self, event: str, obj: Object) -> None:
+        """Take one change."""
+
+
+@dataclass
+class Reflector(Follower):
+    """Reports the clusters whose objects of one kind change.
+
+    Attributes:
+        terminating: the clusters whose namespace is being deleted, shared by all reflectors of a watch. Only events on
+            the namespace itself are reported for these clusters.
+        is_abandoned: the region does not allow this watch, and the others continue without it.
+    """
+
+    api: Api
+    kind: Kind
+    changes: queue.SimpleQueue[UUID | BaseException]
+    terminating: set[UUID]
+    is_abandoned: bool = False
+    _known: dict[str, tuple[str, UUID]] = field(default_factory=dict)
+
+    def run(self, stopped: threading.Event) -> None:
+        """Watch until `stopped` is set. A fatal error is put on the queue."""
+        try:
+            self.follow(stopped)
+        except BaseException as error:  # noqa: BLE001 - error boundary: a failed reflector must stop the watch
+            if self.kind is DISRUPTION_BUDGET and isinstance(error, Permanent):
+                # A role written for single nodes lacks this permission. Periodic checks still find a changed budget.
+                logger.warning("%s are not watched: %s", self.kind.plural, error.message)
+                self.is_abandoned = True
+            else:
+                self.changes.put(error)
+
+    def _list(self) -> str:
         listing = self.api.find(self.kind, selector=CLUSTER, is_metadata_only=True)
         before, self._known = self._known, {}
         for obj in listing.items:
@@ -112,23 +147,12 @@ class Reflector:
             self.changes.put(cluster_id)
             if self.kind is NAMESPACE:
                 self.terminating.discard(cluster_id)
-        self._version, self.last_contact_at = listing.resource_version, time.monotonic()
+        return listing.resource_version
 
-    def _watch(self, stopped: threading.Event) -> None:
-        opened_at = time.monotonic()
-        for event, obj in self.api.watch(self.kind, CLUSTER, self._version):
-            if stopped.is_set():
-                return
-            self.last_contact_at = time.monotonic()
-            self._version = str(meta(obj).get("resourceVersion", self._version))
-            if event == "BOOKMARK":
-                continue
-            cluster_id = self._forget(obj) if event == "DELETED" else self._record(obj)
-            if cluster_id is not None and (self.kind is NAMESPACE or cluster_id not in self.terminating):
-                self.changes.put(cluster_id)
-        # A watch that ran until its timeout counts as contact. One that a proxy closed immediately does not.
-        if time.monotonic() - opened_at >= WATCH_SECONDS / 2:
-            self.last_contact_at = time.monotonic()
+    def _handle(self, event: str, obj: Object) -> None:
+        cluster_id = self._forget(obj) if event == "DELETED" else self._record(obj)
+        if cluster_id is not None and (self.kind is NAMESPACE or cluster_id not in self.terminating):
+            self.changes.put(cluster_id)
 
     def _record(self, obj: Object) -> UUID | None:
         """Record an object. Return its cluster id, or None if nothing relevant changed."""

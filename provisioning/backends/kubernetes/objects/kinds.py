@@ -48,7 +48,7 @@ DISRUPTION_BUDGET = Kind("PodDisruptionBudget", "poddisruptionbudgets", "policy/
 INGRESS = Kind("Ingress", "ingresses", "networking.k8s.io/v1")
 TLS_ROUTE = Kind("TLSRoute", "tlsroutes", "gateway.networking.k8s.io/v1")
 SERVICE_MONITOR = Kind("ServiceMonitor", "servicemonitors", "monitoring.coreos.com/v1")
-# Only former engines have these.
+# Of all clusters, only those of former engines have these.
 JOB = Kind("Job", "jobs", "batch/v1")
 DEPLOYMENT = Kind("Deployment", "deployments", "apps/v1")
 
@@ -120,6 +120,12 @@ def secret_entry(secret: Object | None, key: str) -> bytes:
 
 def labels(obj: Object) -> Mapping[str, str]:
     return meta(obj).get("labels") or {}
+
+
+def time_in(obj: Object, annotation: str) -> int | None:
+    """Return the Unix seconds in an annotation, or None if it is missing or has something else."""
+    text = annotations_in(obj).get(annotation, "")
+    return int(text) if text.isdecimal() and len(text) < 15 else None
 
 
 def annotations_in(obj: Object) -> Mapping[str, str]:

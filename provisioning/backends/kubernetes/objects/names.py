@@ -39,11 +39,17 @@ RELEASE = "flowplane.dev/release"
 TIMELINE = "flowplane.dev/data-epoch"
 RESTORE_FROM = "flowplane.dev/restore-from"
 KEYS_DIGEST = "flowplane.dev/keys-digest"
+# Unix seconds on a StatefulSet, which count only while it has no replicas. The waker may start it only with the first.
+WAKE_AT = "flowplane.dev/wake-at"
+STOPPED_FOR_RESTART_AT = "flowplane.dev/stopped-for-restart-at"
 
 ENGINE = "engine"
 CLAIM_PREFIX = "data-"
 ENGINE_CLAIM = "data-engine-0"
 GATEWAY = "gateway"
+# Two Deployments of Flowplane's own chart.
+WAKER = "waker"
+HEADROOM = "headroom"
 CLUSTER_SECRET = "cluster-secret"  # noqa: S105
 TLS = "engine-tls"
 TOKEN_KEYS = "token-keys"  # noqa: S105

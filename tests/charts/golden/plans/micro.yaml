@@ -364,6 +364,11 @@ spec:
           value: /token-keys/certs
         - name: FLOWPLANE_ENGINE_VIEW_DISK
           value: '256'
+        - name: FLOWPLANE_ENGINE_POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
         ports:
         - name: grpc
           containerPort: 26500

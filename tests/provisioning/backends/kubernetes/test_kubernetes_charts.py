@@ -157,3 +157,14 @@ def helm_template(helm: str, cluster_id: str, values: dict[str, Any]) -> list[An
 
 def canonical(obj: Any) -> str:
     return json.dumps(obj, sort_keys=True)
+
+
+@pytest.mark.kubernetes
+@pytest.mark.parametrize(("sleeps", "cpu", "memory"), [(True, "50m", "160Mi"), (False, "200m", "640Mi")])
+def test_a_region_overcommits_only_the_clusters_that_may_sleep(sleeps: bool, cpu: str, memory: str) -> None:
+    region = charts(sleep={"requestPercent": 25}, image={"repository": IMAGE})
+
+    (stateful_set,) = region.render_stateful_sets(RenderInput(replace(DESIRED, sleeps_when_unused=sleeps)))
+
+    (engine,) = stateful_set["spec"]["template"]["spec"]["containers"]
+    assert engine["resources"] == {"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": "640Mi"}}

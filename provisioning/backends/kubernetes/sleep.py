@@ -1,0 +1,100 @@
+"""A sleeper is a StatefulSet with no replicas and a wake time, which lets the region's waker start it."""
+
+from __future__ import annotations
+
+import logging
+import time
+from datetime import datetime
+
+from common.errors import Temporary
+from flowplane_shared.sleep import SleepPhase
+from provisioning.backends.engine.node import Node
+from provisioning.backends.kubernetes import apply
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.fence import FencedNamespace
+from provisioning.backends.kubernetes.objects.kinds import DEPLOYMENT, NAMESPACE, POD, STATEFUL_SET, Object, meta
+from provisioning.backends.kubernetes.objects.names import COMPONENT, ENGINE, HEADROOM, WAKE_AT, WAKER, namespace_of
+from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.sleep import MAX_WAKE_SECONDS
+from provisioning.domain.spec import DesiredCluster, Lifecycle
+from provisioning.errors import NoCapacity
+
+logger = logging.getLogger(__name__)
+
+# A node keeps its port closed for a minute. After that it may take new timers, and its wake time would be too late.
+_PROMISE_SECONDS = 30.0
+
+
+def find_phase(desired: DesiredCluster, workload: Workload, now: datetime) -> SleepPhase | None:
+    """Return whether a cluster is asleep or waking. None if it is awake, stopped, or late and therefore down."""
+    pod = workload.live_pods.get(0)
+    if workload.wake_at is None or (workload.replicas and pod and pod.is_ready):
+        return None
+    phase = SleepPhase.WAKING if workload.replicas else SleepPhase.ASLEEP
+    if desired.lifecycle is not Lifecycle.RUNNING:
+        # However late it is, it can still wake, so the planner must stop it.
+        return phase
+    if 0 not in workload.node_claims or (pod and pod.is_stuck(now)):
+        return None
+    if not workload.replicas:
+        return phase if now.timestamp() < workload.wake_at + MAX_WAKE_SECONDS else None
+    if pod is None:
+        return phase if _is_pod_coming(workload.stateful_set or {}) else None
+    age = now - parse_time(str(meta(pod.raw)["creationTimestamp"]))
+    is_starting = age.total_seconds() < MAX_WAKE_SECONDS and not pod.last_termination
+    return phase if pod.is_stopping or is_starting else None
+
+
+def _is_pod_coming(stateful_set: Object) -> bool:
+    """Return whether the controller has yet to see that the pod is missing. Otherwise its creation was refused."""
+    status = stateful_set.get("status") or {}
+    return bool(status.get("replicas") or status.get("observedGeneration") != meta(stateful_set).get("generation"))
+
+
+def put_to_sleep(api: Api, fenced: FencedNamespace, workload: Workload, node: Node) -> bool:
+    """Remove the pod of a node that agrees. Return whether it has."""
+    if workload.stateful_set is None or workload.replicas != 1:
+        return False
+    asked_at = time.monotonic()
+    wake_at = node.sleep()
+    if wake_at is None:
+        return False
+
+    def write(version: str) -> None:
+        if time.monotonic() - asked_at > _PROMISE_SECONDS:
+            raise Temporary("The region was too slow to put the cluster to sleep.")
+        metadata = {"resourceVersion": version, "annotations": {WAKE_AT: str(wake_at)}}
+        api.merge(STATEFUL_SET, fenced.namespace, ENGINE, {"metadata": metadata, "spec": {"replicas": 0}})
+
+    apply.retry_on_conflict(api, fenced, workload.stateful_set, write)
+    return True
+
+
+def wake(api: Api, fenced: FencedNamespace, workload: Workload) -> None:
+    """Do what the waker would."""
+    if workload.wake_at is not None and not workload.replicas:
+        apply.patch_stateful_set(api, fenced, workload, {}, replicas=1)
+
+
+def has_ready_waker(api: Api, namespace: str) -> bool:
+    """Return whether a sleeper could be woken now."""
+    found = api.find(DEPLOYMENT, namespace, fields=f"metadata.name={WAKER}").items
+    is_ready = any((it.get("status") or {}).get("readyReplicas") for it in found)
+    if not is_ready:
+        logger.warning("no cluster falls asleep, because the namespace %s has no ready waker", namespace)
+    return is_ready
+
+
+def require_headroom(api: Api, namespace: str, desired: DesiredCluster) -> None:
+    """Raise `NoCapacity` for a new cluster while the room for wakes is missing. Moves and recoveries may take it."""
+    if not namespace or desired.requires_data or desired.placement.number:
+        return
+    pending = api.find(POD, namespace, selector=f"{COMPONENT}={HEADROOM}", fields="status.phase=Pending").items
+    is_full = any(Pod(pod).is_unschedulable for pod in pending)
+    if is_full and api.get(NAMESPACE, "", namespace_of(desired.cluster_id)) is None:
+        raise NoCapacity(
+            "The region’s remaining room is kept for its sleeping clusters. Add a machine, or lower "
+            "waker.headroomPercent.",
+            resource="memory",
+        )

@@ -1,0 +1,6 @@
+"""The waker starts a region's sleeping clusters, and tells the edge how long to hold a connection (docs/adr/0065).
+
+It is a process of its own, which needs only the API server: neither Django, nor the database, nor any key.
+
+Reading order: `engines`, `holding`, `waking`; then `watching`, `metrics` and `__main__`.
+"""

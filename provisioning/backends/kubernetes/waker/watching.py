@@ -1,0 +1,95 @@
+"""Follows the region's StatefulSets and Services in two threads, and hands their changes to the event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar
+
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.watch import Follower
+from provisioning.backends.kubernetes.objects.kinds import SERVICE, STATEFUL_SET, Kind, Object, meta, name_in
+from provisioning.backends.kubernetes.objects.names import COMPONENT, ENGINE, GATEWAY, MANAGED_SELECTOR
+from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
+
+_Value = TypeVar("_Value")
+
+
+class Mirror(Follower, Generic[_Value]):
+    """Passes on a key and a value for each cluster's object of one name, and None once that object is gone."""
+
+    is_metadata_only = False
+
+    def __init__(
+        self,
+        api: Api,
+        kind: Kind,
+        name: str,
+        read: Callable[[Object], tuple[str, _Value]],
+        store: Callable[[str, _Value | None], None],
+    ) -> None:
+        self.api = api
+        self.kind = kind
+        self.selector = f"{MANAGED_SELECTOR},{COMPONENT}={name}"
+        self.has_listed = asyncio.Event()
+        self._name = name
+        self._read = read
+        self._store = store
+        self._keys: set[str] = set()
+        self._loop = asyncio.get_running_loop()
+
+    async def run(self) -> None:
+        """Watch until cancelled, and raise whatever ends the watch."""
+        failure: asyncio.Future[None] = self._loop.create_future()
+        stopped = threading.Event()
+
+        def follow() -> None:
+            try:
+                self.follow(stopped)
+            except Exception as error:  # noqa: BLE001 - error boundary: a blind waker must exit
+                self._loop.call_soon_threadsafe(failure.set_exception, error)
+
+        # A watch can block for a minute, which must not delay the exit.
+        threading.Thread(target=follow, daemon=True).start()
+        try:
+            await failure
+        finally:
+            stopped.set()
+
+    def _list(self) -> str:
+        found: dict[str, _Value] = {}
+        for page in self.api.read_pages(self.kind, selector=self.selector):
+            found |= (self._read(obj) for obj in page.items if name_in(obj) == self._name)
+        for key in self._keys | found.keys():
+            self._loop.call_soon_threadsafe(self._store, key, found.get(key))
+        self._keys = set(found)
+        self._loop.call_soon_threadsafe(self.has_listed.set)
+        return page.resource_version
+
+    def _handle(self, event: str, obj: Object) -> None:
+        if name_in(obj) != self._name:
+            return
+        key, value = self._read(obj)
+        if event == "DELETED":
+            self._keys.discard(key)
+            self._loop.call_soon_threadsafe(self._store, key, None)
+        else:
+            self._keys.add(key)
+            self._loop.call_soon_threadsafe(self._store, key, value)
+
+
+def make_mirrors(api: Api, engines: Engines) -> list[Mirror[Any]]:
+    """Return the mirrors that keep `engines` current."""
+    return [
+        Mirror(api, STATEFUL_SET, ENGINE, _read_stateful_set, engines.set_state),
+        Mirror(api, SERVICE, GATEWAY, _read_service, engines.set_namespace),
+    ]
+
+
+def _read_stateful_set(stateful_set: Object) -> tuple[str, EngineState]:
+    return meta(stateful_set)["namespace"], EngineState.of(stateful_set)
+
+
+def _read_service(service: Object) -> tuple[str, str]:
+    return service["spec"].get("clusterIP", ""), meta(service)["namespace"]

@@ -1,0 +1,73 @@
+"""When a StatefulSet counts as asleep, for the control plane and for the waker."""
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from uuid import uuid4
+
+import pytest
+
+from provisioning.backends.kubernetes.objects.names import WAKE_AT
+from provisioning.backends.kubernetes.objects.pods import Pod
+from provisioning.backends.kubernetes.sleep import find_phase
+from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
+from provisioning.backends.kubernetes.waker.metrics import find_peak_mib
+from provisioning.backends.kubernetes.waker.waking import count_placeholders
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.spec import DesiredCluster, Lifecycle
+from tests.provisioning.backends.kubernetes_harness import FIRST, SMALL
+
+NOW = datetime.fromtimestamp(1000, UTC)
+RUNNING = DesiredCluster(uuid4(), 1, Lifecycle.RUNNING, FIRST, SMALL, "audience", "host")
+
+
+def workload(replicas, wake_at="2000", *, pod_since=None, seen_generation=2):
+    stateful_set = {
+        "metadata": {"generation": 2, "resourceVersion": "7", "annotations": {WAKE_AT: wake_at}},
+        "spec": {"replicas": replicas, "template": {}},
+        "status": {"observedGeneration": seen_generation},
+    }
+    pods = {}
+    if pod_since:
+        pods[0] = Pod({"metadata": {"creationTimestamp": datetime.fromtimestamp(pod_since, UTC).isoformat()}})
+    return Workload(stateful_set, pods, claims=({"metadata": {"name": "data-engine-0"}},))
+
+
+CASES = {
+    "asleep": (workload(0), "asleep"),
+    "just scaled": (workload(1, seen_generation=1), "waking"),
+    "starting": (workload(1, pod_since=990), "waking"),
+    "not woken in time": (workload(0, "900"), None),
+    "no room for its pod": (workload(1, pod_since=900), None),
+    "its pod is refused": (workload(1), None),
+    "its volume is gone": (replace(workload(0), claims=()), None),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_only_a_timely_wake_counts_as_sleep(name):
+    found, phase = CASES[name]
+
+    assert find_phase(RUNNING, found, NOW) == phase
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_suspension_sees_whatever_can_still_wake(name):
+    assert find_phase(replace(RUNNING, lifecycle=Lifecycle.SUSPENDED), CASES[name][0], NOW) is not None
+
+
+@pytest.mark.parametrize(("replicas", "text", "wake_at"), [(0, "2000", 2000), (1, "2000", None), (0, "soon", None)])
+def test_the_waker_starts_only_from_zero_and_with_a_time(replicas, text, wake_at):
+    assert EngineState.of(workload(replicas, text).stateful_set).wake_at == wake_at
+
+
+@pytest.mark.parametrize(("requested_mib", "placeholders"), [(640, 4), (160, 1)])
+def test_the_headroom_is_a_twentieth_of_the_sleepers(requested_mib, placeholders):
+    engines = Engines()
+    for number in range(100):
+        engines.set_state(str(number), EngineState(wake_at=1 if number < 80 else None, memory_mib=requested_mib))
+
+    assert count_placeholders(engines, 5, 640) == placeholders
+
+
+def test_the_coming_peak_adds_the_sleepers_that_are_awake_together():
+    assert find_peak_mib([(0, 640), (7200, 384), (7500, 384), (20_000, 384)]) == 768
