@@ -94,9 +94,10 @@ def read_due() -> None:
 
 
 def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
-    """Return those of a region's clusters in which a shortage may have begun or ended, or that may have to grow."""
+    """Return those of a region's clusters in which a shortage may have begun or ended, then those that may grow."""
     is_filling = Q(reading__fill_percent__gte=sizing.WATCH_PERCENT)
-    is_urgent = HAS_CEILING & (is_filling | Q(reading__read_at__lt=Now() - GROWTH_INTERVAL))
+    may_grow = HAS_CEILING & (is_filling | Q(reading__read_at__lt=Now() - GROWTH_INTERVAL))
+    is_urgent = Q()
     for status in NodeStatus:
         if status.is_shortage:
             is_urgent |= Q(reading__nodes__contains=[{"status": status}])
@@ -106,7 +107,7 @@ def _list_urgent(rows: QuerySet[Cluster], region: Region) -> list[Cluster]:
             is_urgent |= Q(pk__in=backend.list_warned())
     except (Temporary, Permanent) as error:
         logger.warning("listing the warnings of region %s failed: %s", region.slug, error.message)
-    return list(rows.filter(is_urgent))
+    return list(dict.fromkeys([*rows.filter(is_urgent), *rows.filter(may_grow)]))
 
 
 def _read_some(rows: list[Cluster], left: int, deadline: float) -> None:

@@ -110,6 +110,20 @@ def test_a_cluster_with_a_warning_is_reconciled_after_one_pass(cluster, api, tot
     assert api.requests == rotation + 2
 
 
+def test_a_warning_comes_before_clusters_that_may_grow(cluster, api, monkeypatch):
+    fill_region(cluster, 40)
+    others = Cluster.objects.exclude(pk=cluster.pk)
+    others.update(max_disk_gib=8)
+    ClusterReading.objects.bulk_create(ClusterReading(cluster=row, fill_percent=60) for row in others)
+    api.reasons[f"fp-{cluster.pk}"] = "disk_low"
+    api.events.append(warning(cluster.pk))
+    monkeypatch.setattr(readings, "PASS_SECONDS", 0)
+
+    readings.read_due()
+
+    assert list_enqueued() == [cluster]
+
+
 def test_a_shortage_without_a_warning_is_reconciled_at_its_turn(cluster, api):
     api.reasons[f"fp-{cluster.pk}"] = "memory_low"
 

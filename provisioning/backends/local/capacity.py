@@ -50,8 +50,9 @@ def check_capacity(
         is_restart = not desired.sleeps_when_unused and all(map(_has_crashed, starting))
         _require_memory(needed_mib, region, settings, freed_mib=held_mib, is_restart=is_restart)
     if desired.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
+        has_disk = {*starting} <= {*cluster.nodes()} and desired.disk_mib <= _disk_per_node(cluster.ports)
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
-        _require_disk(desired, {*cluster.nodes(), *starting}, region)
+        _require_disk(desired, {*cluster.nodes(), *starting}, region, is_restart=has_disk and desired.requires_data)
     ports = complete_ports(read_ports(cluster.ports), desired, settings)
     if any(find_running(node) for node in cluster.nodes()):
         # The running nodes listen on the shared client port and on their own ports.
@@ -200,10 +201,13 @@ def _memory_reservations(
                 yield round(int(record["memory_mib"]) * (sleeper_share if is_asleep else 1)), process
 
 
-def _require_disk(desired: DesiredCluster, nodes: Iterable[NodeFolder], region: RegionFolder) -> None:
+def _require_disk(
+    desired: DesiredCluster, nodes: Iterable[NodeFolder], region: RegionFolder, *, is_restart: bool = False
+) -> None:
     unused_mib = sum(_unused_mib(desired.disk_mib, node.data) for node in nodes)
     needed_mib = unused_mib + DISK_WATERMARK_MIB
-    reserved_mib = sum(_disk_reservations(region, exclude=desired.cluster_id))
+    # Another team's large and empty disk must not keep a node down.
+    reserved_mib = 0 if is_restart else sum(_disk_reservations(region, exclude=desired.cluster_id))
     free_mib = shutil.disk_usage(region.engines).free // BYTES_PER_MIB
     if free_mib < needed_mib + reserved_mib:
         raise NoCapacity(

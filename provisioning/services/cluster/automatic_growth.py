@@ -100,6 +100,8 @@ def _grow(cluster_id: UUID) -> None:
         is_newer_resize = Q(kind=OperationKind.RESIZE, finished_at__gt=row.reading.read_at)
         if not row.operations.filter(Q(state__in=OPEN_STATES) | is_newer_resize).exists():
             _attempt(row, Resource.MEMORY, OperationKind.RESIZE, lambda: _request_memory(row))
+        elif _has_late_operation(row):
+            record_obstacle(row, Resource.MEMORY, Obstacle.HEALTH)
     elif 0 < sizing.measure_memory_percent(nodes) < WATCH_PERCENT:
         record_obstacle(row, Resource.MEMORY, None)
 
@@ -137,7 +139,11 @@ def _try(row: Cluster, request: Callable[[], Obstacle | None]) -> Obstacle | Non
         return Obstacle.PAYMENT
     except ControlPlaneError as error:
         is_brief = isinstance(error, OperationInProgress) and row.operations.filter(state__in=OPEN_STATES).exists()
-        return None if is_brief else Obstacle.HEALTH
+        return None if is_brief and not _has_late_operation(row) else Obstacle.HEALTH
+
+
+def _has_late_operation(row: Cluster) -> bool:
+    return row.operations.filter(state__in=OPEN_STATES, deadline_at__lt=Now()).exists()
 
 
 def _is_over_budget(row: Cluster) -> bool:

@@ -202,6 +202,22 @@ def test_growth_supersedes_no_operation(world):
     assert world.row.size_id == "small"
 
 
+def test_an_operation_that_is_late_is_reported_as_an_obstacle(world):
+    judge = start(world, max_size="small", max_disk_gib=4)
+    world.engine.needed_memory_mib, world.engine.needed_disk_mib = 380, 800
+    for _ in range(3):
+        world.run(80)
+        readings.read_due()
+    move = judge.send("move")
+    automatic_growth.grow_due()
+    assert world.row.growth_obstacles == {}
+
+    world.row.operations.filter(pk=move.pk).update(deadline_at=world.row.created_at)
+    automatic_growth.grow_due()
+
+    assert world.row.growth_obstacles == {"disk": "health", "memory": "health"}
+
+
 def test_each_built_in_layout_has_a_size_with_more_memory():
     memories = {}
     for size in SIZES:

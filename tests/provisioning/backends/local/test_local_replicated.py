@@ -261,6 +261,17 @@ def test_every_node_reserves_memory_and_disk_and_a_restart_needs_only_its_own(ha
         harness.start(harness.desired())
 
 
+def test_a_node_restarts_while_another_cluster_has_reserved_the_whole_disk(harness, running):
+    other = harness.folder(harness.desired())
+    other.path.mkdir()
+    other.ports.write_text('{"first": 1, "disk_mib": 1000000000}')
+    kill(harness, running, 1)
+
+    harness.backend.start(replace(running, requires_data=True), [1], fencing_token=harness.next_token())
+
+    assert running_ids(harness, running) == [0, 1, 2]
+
+
 def test_a_node_restarts_while_further_nodes_do_not_fit(harness, running, monkeypatch):
     free_mib = DISK_WATERMARK_MIB + 4 * THREE_NODES.disk_mib
     usage = shutil.disk_usage(harness.region.engines)._replace(free=free_mib * 2**20)
