@@ -147,7 +147,7 @@ MIGRATIONS: Final = {
     ),
     # `taken_at`: when the present worker or assignee took the element's job or task. 0 and null say that none has.
     21: Migration(sum_tables.TABLES, {"taken_at": "INT"}, sum_tables.STATEMENTS),
-    68: Migration(statements=sum_tables.MONTH_STATEMENTS),
+    68: Migration(sum_tables.MONTH_TABLES, statements=sum_tables.MONTH_STATEMENTS),
     50: Migration(open_jobs.TABLES, statements=open_jobs.STATEMENTS),
     # What a Camunda 7 model has computed for a task, in place of its element's name and documentation.
     31: Migration(

@@ -34,6 +34,7 @@ VERSIONS: Final = "(SELECT key, process_id, version FROM definitions UNION SELEC
 LASTING_TABLES: Final = (
     "sums",
     "sum_horizon",
+    "month_horizon",
     "summed_logs",
     "summed_versions",
     "splits",
@@ -87,8 +88,8 @@ STATEMENTS: Final = (
 )
 # Release 1.8.0 has merged sums that were over 31 days old into weeks, also across the end of a month.
 # Like the sums, this table outlasts a rebuild. Its one row has the time from which months can be told apart.
+MONTH_TABLES: Final = {"month_horizon": "(since INT)"}
 MONTH_STATEMENTS: Final = (
-    "CREATE TABLE IF NOT EXISTS month_horizon (since INT)",
     f"""INSERT INTO month_horizon SELECT iif(EXISTS (SELECT 1 FROM sums WHERE slot < merged), merged, 0)
         FROM (SELECT max(time) - {31 * DAY} AS merged FROM (SELECT time FROM partitions UNION SELECT slot FROM sums))
         WHERE NOT EXISTS (SELECT 1 FROM month_horizon)""",
