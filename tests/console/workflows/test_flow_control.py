@@ -6,23 +6,12 @@ from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.models import AuditEvent
 from tests.console.pages import text_of
-from tests.provisioning.rows import make_healthy
+from tests.console.workflows.served_cluster import cluster, view
 from tests.views import view_engine
 
-__all__ = ["view_engine"]
+__all__ = ["cluster", "view", "view_engine"]
 
 pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
-
-
-@pytest.fixture
-def cluster(orders):
-    return make_healthy(orders.row)
-
-
-@pytest.fixture
-def view(cluster, view_engine):
-    view_engine.serve(cluster)
-    return f"/clusters/{cluster.pk}/view"
 
 
 def test_a_member_limits_a_job_type_and_sees_the_jobs_wait(view, view_engine, browser, api, bob):

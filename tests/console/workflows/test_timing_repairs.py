@@ -7,7 +7,7 @@ import pytest
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tests.console.pages import text_of
-from tests.console.workflows.test_flow_control import cluster, view
+from tests.console.workflows.served_cluster import cluster, view
 from tests.views import view_engine
 
 __all__ = ["cluster", "view", "view_engine"]

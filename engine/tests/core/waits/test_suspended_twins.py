@@ -8,9 +8,9 @@ from random import Random
 import pytest
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.records.events import ElementEntered, ElementLeft, VariablesSet
+from tests.core.completion import run_to_completion
 from tests.core.random_models import BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
-from tests.core.test_random import run_to_completion
 from tests.core.waits.races import KEY, Outages, model
 from tests.languages.bpmn import build as b
 from tests.seeds import seeds

@@ -14,8 +14,8 @@ from tests.languages.dmn.build import DISCOUNT, decision, decisions, literal
 
 
 def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
-    async def submit(command, *arguments):
-        return command(*arguments)
+    async def submit(command, *arguments, **options):
+        return command(*arguments, **options)
 
     threads = []
     monkeypatch.setattr(

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from tests.core.partitions import key_at
-from tests.node.cells.test_deadlines import cluster, list_results, start_order
+from tests.node.cells.payments import cluster, list_results, start_order
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
 

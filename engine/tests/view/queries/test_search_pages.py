@@ -75,7 +75,7 @@ def test_cursors_and_offsets_reach_each_row_once_in_both_directions(few, resourc
     ("body", "reason"),
     [
         ({"filter": {"colour": "red"}}, "no filter 'colour'"),
-        ({"filter": {"state": "CANCELED"}}, "one of ACTIVE, COMPLETED, TERMINATED"),
+        ({"filter": {"state": "CANCELED"}}, "one of ACTIVE, SUSPENDED, COMPLETED, TERMINATED"),
         ({"filter": {"processInstanceKey": str(2**63)}}, "a whole number"),
         ({"filter": {"startDate": {"$gt": "yesterday"}}}, "a date and time"),
         ({"filter": {"businessId": {"$near": "b"}}}, "$like with a pattern"),
