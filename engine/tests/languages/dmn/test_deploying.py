@@ -4,6 +4,7 @@ import asyncio
 import threading
 from types import SimpleNamespace
 
+import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.tables import files
@@ -13,7 +14,8 @@ from flowplane_engine.node.gateway.protocol import gateway
 from tests.languages.dmn.build import DISCOUNT, decision, decisions, literal
 
 
-def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
+@pytest.mark.parametrize(("padding", "is_in_own_thread"), [(0, True), (600_000, False)])
+def test_a_table_is_checked_once_and_a_large_one_in_another_thread(monkeypatch, padding, is_in_own_thread):
     async def submit(command, *arguments, **options):
         return command(*arguments, **options)
 
@@ -24,10 +26,12 @@ def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
     calls = DeploymentCalls(
         SimpleNamespace(take_turn=lambda _: asyncio.sleep(0), engine=Engine(), host=StaticHost(), submit=submit)
     )
-    request = gateway.DeployResourceRequest(resources=[gateway.Resource(name="a.dmn", content=DISCOUNT)])
+    request = gateway.DeployResourceRequest(
+        resources=[gateway.Resource(name="a.dmn", content=DISCOUNT + b" " * padding)]
+    )
     for _ in range(2):
         assert asyncio.run(calls.deploy_resources(request)).deployments[0].decision.version == 1
-    assert [it == threading.get_ident() for it in threads] == [False]
+    assert [it == threading.get_ident() for it in threads] == [is_in_own_thread]
 
 
 def test_versions_of_a_large_file_share_only_their_logic():
