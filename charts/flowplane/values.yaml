@@ -182,7 +182,7 @@ edge:
 waker:
   # Lets unused clusters sleep without a pod, and lets the edge hold connections while an engine starts
   # (docs/admin/sleeping-clusters.md). It has an effect only with edge.enabled and rbac.create.
-  enabled: true
+  enabled: false
   replicas: 2
   # Placeholder pods keep this share of the sleepers' memory free for their wakes. 0 turns them off.
   headroomPercent: 5

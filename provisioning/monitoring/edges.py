@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import urllib3
 from django.conf import settings
-from django.db.models import Window
+from django.db.models import Q, Window
 from django.db.models.functions import Random, RowNumber
 
 from provisioning import trust
@@ -41,11 +41,15 @@ def keep_edge_states() -> None:
     crowded = set()
     for region, address in settings.EDGE_HEALTH.items():
         load = _read_load(*address)
-        if load is None or load.used_share >= FULL_SHARE or load.lacks_waker:
+        if load is None or load.used_share >= FULL_SHARE or (load.lacks_waker and _needs_waker(region)):
             down.add(region)
         elif load.refused or load.used_share > CROWDED_SHARE:
             crowded.add(region)
     kept.keep(EDGE_FIGURES, {"down": sorted(down), "crowded": sorted(crowded)})
+
+
+def _needs_waker(region_id: str) -> bool:
+    return Cluster.objects.live().filter(Q(sleeps_when_unused=True) | Q(is_asleep=True), region=region_id).exists()
 
 
 def probe_edges() -> dict[str, list[bool]]:

@@ -154,5 +154,18 @@ def test_a_running_engine_needs_no_waker_and_the_edge_reports_its_lack(run):
         assert all(await asyncio.gather(*(region.connect() for _ in range(10))))
         assert region.count_retries() == 0
         await wait_until(lambda: '"lacks_waker": true' in region.edge.read())
+        assert await region.connect()
 
     run(READY, scenario)
+
+
+def test_without_a_waker_a_stopped_engine_gets_only_the_default_retries(run):
+    async def scenario(region):
+        region.waker.close()
+        await wait_until(lambda: '"lacks_waker": true' in region.edge.read())
+
+        assert not await region.connect()
+
+        assert 'haproxy_backend_retry_warnings_total{proxy="without_waker"} 3\n' in region.edge.read("/metrics")
+
+    run(SUSPENDED, scenario)

@@ -10,11 +10,15 @@ from uuid import uuid4
 import pytest
 
 from provisioning.backends.engine import tls
-from provisioning.models import KeptFigures
+from provisioning.models import Cluster, KeptFigures
 from provisioning.monitoring import edges
 from tests.provisioning.backends.conftest import make_authority
+from tests.provisioning.conftest import make_clusters, region
 from tests.waiting import wait_until
 from tools.edge import DOMAIN, LOOPBACK, running_edge
+from tools.scratch import free_port
+
+__all__ = ["region"]
 
 pytestmark = pytest.mark.servers
 
@@ -109,3 +113,20 @@ def test_the_clock_process_reads_the_load(db, settings, edge, held, greedy, down
     edges.keep_edge_states()
 
     assert KeptFigures.objects.get(name="edges").figures == {"down": down, "crowded": crowded}
+
+
+@pytest.mark.parametrize("sleeps", [False, True])
+def test_a_missing_waker_is_an_outage_only_where_a_cluster_may_sleep(
+    db, settings, tmp_path, engine_port, acorn, region, sleeps
+):
+    [row] = make_clusters(acorn, 1)
+    Cluster.objects.update(sleeps_when_unused=sleeps)
+    with running_edge(
+        tmp_path, {}, engine_port, limit=LIMIT, cluster_limit=CLUSTER_LIMIT, waker_port=free_port()
+    ) as edge:
+        settings.EDGE_HEALTH = {row.region_id: (LOOPBACK, edge.health)}
+        wait_until(lambda: json.loads(edge.read())["lacks_waker"])
+
+        edges.keep_edge_states()
+
+    assert KeptFigures.objects.get(name="edges").figures["down"] == ([row.region_id] if sleeps else [])

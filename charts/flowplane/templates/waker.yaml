@@ -1,4 +1,7 @@
 {{- if include "flowplane.hasWaker" . }}
+{{- if not (hasKey .Values.waker "replicas") }}
+{{- fail "waker: has no defaults with --reuse-values. Use --reset-then-reuse-values." }}
+{{- end }}
 {{- $waker := .Values.waker }}
 {{- $this := dict "root" . "component" "waker" "account" "waker" "token" true }}
 {{- $connections := mul (include "flowplane.edgeConnections" .Values.edge) .Values.edge.replicas }}

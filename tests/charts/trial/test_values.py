@@ -14,9 +14,10 @@ pytestmark = pytest.mark.kubernetes
 
 STANDALONE = yaml.safe_load((CHART / "trial.yaml").read_text())
 WITH_EDGE = external(edge={"enabled": True})
+WITH_WAKER = merged(WITH_EDGE, {"waker": {"enabled": True}})
 
 
-@pytest.mark.parametrize("values", [STANDALONE, WITH_EDGE], ids=["trial", "production"])
+@pytest.mark.parametrize("values", [STANDALONE, WITH_EDGE, WITH_WAKER], ids=["trial", "production", "waker"])
 def test_the_api_server_stores_the_objects_unchanged(kubernetes, helm, values):
     assert run_helm(helm, "lint", "--strict", str(CHART), values=values).returncode == 0
     objects = cases.render(helm, values, chart=CHART, namespace="default")
@@ -128,3 +129,19 @@ def test_the_edges_connections_fit_its_memory(helm, edge, connections):
 
     (container,) = deployment["spec"]["template"]["spec"]["containers"]
     assert {"name": "MAX_CONNECTIONS", "value": connections} in container["env"]
+
+
+@pytest.mark.parametrize(("change", "has_waker"), [({}, False), ({"waker": {"enabled": True}}, True)])
+def test_the_waker_runs_only_on_request(helm, change, has_waker):
+    objects = render(helm, merged(WITH_EDGE, change))
+
+    assert ("WAKER" in str(get_object(objects, "Deployment", "edge"))) == has_waker
+    assert ("PriorityClass" in {obj["kind"] for obj in objects}) == has_waker
+
+
+def test_a_waker_without_its_defaults_is_refused(helm):
+    values = merged(WITH_EDGE, {"waker": {"enabled": True, "replicas": None}})
+
+    result = run_helm(helm, "template", "flowplane", str(CHART), values=values)
+
+    assert "waker: has no defaults" in result.stderr
