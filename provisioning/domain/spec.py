@@ -317,6 +317,7 @@ class ObservedNode:
         lacks_disk: its volume is smaller than the desired size says.
         data_format: the format of its data; 0 if it does not say.
         history_limit_mib: the history's share of its disk; None if it does not say.
+        disk_mib: the disk that its volume has room for; 0 without a volume of its own.
     """
 
     node_id: int
@@ -346,6 +347,7 @@ class ObservedNode:
     lacks_disk: bool = False
     data_format: int = 0
     history_limit_mib: int | None = None
+    disk_mib: int = 0
 
     @property
     def is_short(self) -> bool:

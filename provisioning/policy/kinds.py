@@ -193,7 +193,10 @@ KINDS: dict[OperationKind, Declaration] = {
         fails_when_late=True,
         undo=Undo.ABANDON,
         is_reversible=False,
-        how_to_undo="A disk never shrinks. For a smaller one, create a new cluster from a backup.",
+        how_to_undo=(
+            "A disk never shrinks. For a smaller one, create a new cluster from a backup. Space that still arrives "
+            "after you cancel is billed."
+        ),
     ),
     OperationKind.RESTORE_BACKUP: Declaration(
         title="Restore backup",

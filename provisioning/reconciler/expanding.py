@@ -15,10 +15,10 @@ from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.operator_notes import word_error
 from provisioning.domain.sizing import history_limit_mib
 from provisioning.domain.spec import DesiredCluster, ObservedCluster
-from provisioning.errors import NoCapacity
+from provisioning.errors import NoCapacity, ResizeFailed
 from provisioning.planner import Wait
 from provisioning.policy.actions import maintenance_or_pause
-from provisioning.services import ReconcileResult
+from provisioning.services import ReconcileResult, requested_disks
 
 logger = logging.getLogger(__package__)
 
@@ -32,14 +32,14 @@ def advance(inputs: read.ReconcileInput, observed: ObservedCluster, _change: Rec
     disk_mib = operation.changes["disk_mib"][1]
     manifest = {**inputs.desired.manifest, "disk_mib": str(disk_mib)}
     desired = replace(inputs.desired, expanded_disk_mib=disk_mib, manifest=manifest)
-    health = inputs.assess(observed)
-    absent = [node_id for node_id in health.down_nodes if health.serves and not observed.node(node_id).responds]
-    awaited = [node_id for node_id in desired.node_ids if node_id not in absent]
+    awaited = requested_disks.list_awaited_nodes(inputs, observed)
     backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
     services.record_action()
+    requested_disks.record_request(operation)
     try:
         waits_for = backend.expand_disks(desired, awaited, fencing_token=inputs.row.fencing_token)
-    except NoCapacity as error:
+    except (NoCapacity, ResizeFailed) as error:
+        requested_disks.forget_requests(inputs.row, from_mib=disk_mib)
         message = word_error(error.code, error.message)
         return ReconcileResult(observed, _WAITING, error_code=error.code, error_message=message, is_permanent=True)
     if waits_for := waits_for or observed.management_failure:

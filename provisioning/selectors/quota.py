@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Any
 from uuid import UUID
 
-from django.db.models import Count, F, OuterRef, PositiveIntegerField, Subquery, Sum
+from django.db.models import Count, F, OuterRef, PositiveIntegerField, Q, QuerySet, Subquery, Sum
 from django.db.models.fields.json import KT
 from django.db.models.functions import Cast, Greatest
 
@@ -48,11 +49,22 @@ class ClusterQuota:
         return [(self.memory, memory), (self.disk, disk)]
 
 
+def select_requested_disks(cluster: UUID | OuterRef) -> QuerySet[Operation, Any]:
+    """Select the MiB of the expansions that are open or have reached the region, largest first."""
+    is_requested = Q(state__in=OPEN_STATES) | Q(steps__attempts__gt=0)
+    expansions = Operation.objects.filter(is_requested, cluster=cluster, kind=OperationKind.EXPAND_DISK)
+    sized = expansions.annotate(mib=Cast(KT("changes__disk_mib__1"), PositiveIntegerField()))
+    return sized.order_by("-mib").values_list("mib", flat=True)
+
+
+def read_requested_mib(row: Cluster) -> int:
+    """Return the expanded disk that a cluster has or may still get, or 0."""
+    return max([row.expanded_disk_mib, *select_requested_disks(row.pk)[:1]])
+
+
 def select_claimed_disk() -> Greatest:
-    """Select a cluster's disk for each node, or what it is being expanded to. Two requests must not share one room."""
-    expansions = Operation.objects.filter(cluster=OuterRef("pk"), kind=OperationKind.EXPAND_DISK, state__in=OPEN_STATES)
-    requested = expansions.values(mib=Cast(KT("changes__disk_mib__1"), PositiveIntegerField()))
-    return Greatest(DISK_MIB, Subquery(requested))
+    """Select a cluster's disk for each node, or what it may still get. Two requests must not share one room."""
+    return Greatest(DISK_MIB, Subquery(select_requested_disks(OuterRef("pk"))[:1]))
 
 
 def cluster_quota(actor: Actor) -> ClusterQuota:

@@ -58,7 +58,8 @@ def reopen_operation(operation: Operation) -> None:
     """Give a failed or waiting operation another attempt, with new deadlines."""
     retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
     # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
-    retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
+    # An expansion's say that its disk may still arrive.
+    retried_steps.exclude(kind__in=(StepKind.ROLLING_RESTART, StepKind.EXPAND_DISK)).update(attempts=0)
     retried_steps.update(state=StepState.PENDING)
     operation.state = OperationState.RUNNING
     operation.attempts += 1

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from django.db import transaction
-from django.db.models.functions import Now
 
 from provisioning import selectors as read
 from provisioning.conditions import (
@@ -19,7 +18,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.spec import RestoreFault, TaskState
 from provisioning.models import Cluster, Operation
 from provisioning.policy.kinds import declaration_of
-from provisioning.services import backups, drills
+from provisioning.services import backups, drills, requested_disks
 from provisioning.services.observed_state import write_observed
 from provisioning.services.operation_progress import reopen_late, write_progress
 from provisioning.services.outcomes import ReconcileResult
@@ -39,9 +38,11 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     has_caught_up = _has_caught_up(inputs, result)
     if inputs.open_operation_id is None and not (result.finishes_deletion or result.side_results or has_caught_up):
         write_observed(inputs, result)
+        requested_disks.adopt_late_disk(inputs, result.observed)
         return
     with transaction.atomic():
         write_observed(inputs, result)
+        requested_disks.adopt_late_disk(inputs, result.observed)
         for side_operation, side_result in result.side_results.items():
             _write_side_operation(side_operation, inputs, side_result)
         if inputs.desired_by_change.backup is not None:
@@ -62,9 +63,7 @@ def _write_side_operation(operation: Operation, inputs: read.ReconcileInput, res
         _write_backup(inputs, result)
     written = write_progress(operation.pk, inputs, result)
     if written and (written.kind, written.state) == (OperationKind.EXPAND_DISK, OperationState.SUCCEEDED):
-        # Billing follows this column. The next reconciliation gives the disk to the region's template for new nodes.
-        disk_mib = written.changes["disk_mib"][1]
-        Cluster.objects.filter(pk=inputs.row.pk).update(expanded_disk_mib=disk_mib, due_at=Now())
+        requested_disks.record_arrival(inputs.row, written.changes["disk_mib"][1])
 
 
 def _has_caught_up(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
@@ -110,6 +109,8 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
     if declaration_of(operation.kind).reads_backup and row.data_source_id is not None:
         backup_damage.record_restored(row.data_source_id)
+    if declaration_of(operation.kind).changes_region:
+        requested_disks.forget_requests(row)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
     if operation.kind == OperationKind.CREATE and is_measured:

@@ -173,6 +173,7 @@ class Observation:
             release=template.release,
             has_desired_data=template.has_data(self._desired.data),
             lacks_disk=0 in self._small_claims,
+            disk_mib=self._disk_mib(0),
         )
         observed = replace(
             absent,
@@ -289,6 +290,7 @@ class Observation:
         has_desired_data = not started.raw or started.has_data(self._desired.data)
         node = ObservedNode(node_id, digest=started.digest, release=started.release, has_desired_data=has_desired_data)
         node = replace(node, is_single=started.is_single, cells=started.cells, lacks_disk=node_id in self._small_claims)
+        node = replace(node, disk_mib=self._disk_mib(node_id))
         if pod is None:
             return replace(node, running=node_id in self._coming_nodes)
         node = self._state(node_id).report.add_to(node)
@@ -304,6 +306,9 @@ class Observation:
             lacks_memory=self._status(node_id).lacks_memory,
             has_caught_up=pod.is_ready and self._state(node_id).report.has_caught_up,
         )
+
+    def _disk_mib(self, node_id: int) -> int:
+        return Claim(self._workload.node_claims.get(node_id, {})).disk_mib
 
     @cached_property
     def _small_claims(self) -> dict[int, Claim]:

@@ -31,7 +31,7 @@ from provisioning.policy import Change
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors.costs import estimate_sizes
 from provisioning.selectors.options import sizes_with_more_memory
-from provisioning.selectors.quota import measure_quota
+from provisioning.selectors.quota import measure_quota, read_requested_mib
 from provisioning.services import stale_database
 from provisioning.services.changes import apply_change
 from provisioning.services.cluster.automatic_restarts import PARALLEL_RESTARTS
@@ -161,7 +161,7 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
     quota = measure_quota(row.organization_id, entitlements.plan_of(row.organization_id)).disk
     if quota.limit_mib is not None:
         # A smaller step is better than none.
-        fitting_mib = row.disk_mib + (quota.limit_mib - quota.used_mib) // row.size.nodes
+        fitting_mib = max(row.disk_mib, read_requested_mib(row)) + (quota.limit_mib - quota.used_mib) // row.size.nodes
         disk_gib = min(disk_gib, fitting_mib // MIB_PER_GIB)
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.PLAN

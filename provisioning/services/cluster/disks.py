@@ -35,7 +35,7 @@ def expand_disk(*, actor: Actor, cluster_id: UUID, disk_gib: int, expected_gener
 
 
 def check_retry(actor: Actor, operation: Operation) -> None:
-    """Admit a failed expansion again. It has held no room in the plan since it failed."""
+    """Admit a failed expansion again. One that the region has refused holds no room in the plan."""
     row, _ = lock_for_change(actor, operation.cluster_id, None, Change.EXPAND_DISK)
     _validate(actor, row, operation.changes["disk_mib"][1] // MIB_PER_GIB)
 

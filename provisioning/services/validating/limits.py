@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from copy import copy
 from uuid import UUID
 
 from billing import entitlements
 from billing.plans import PlanTerms
 from provisioning.models import Cluster, Size
-from provisioning.selectors.quota import measure_quota
+from provisioning.selectors.quota import measure_quota, read_requested_mib
 from tenants.services.organizations import lock_organization
 
 
@@ -24,4 +25,8 @@ def require_capacity_to_resize(row: Cluster, size: Size, disk_mib: int = 0) -> N
     """Lock the organization, and raise `LimitReached` unless its plan lets this cluster take another size or disk."""
     lock_organization(row.organization_id)
     plan = entitlements.plan_of(row.organization_id)
-    require_capacity(row.organization_id, plan, size, max(disk_mib, row.expanded_disk_mib), replaced=row)
+    counted = copy(row)
+    if plan.max_disk_mib is not None:
+        # The plan already counts a disk that is still to arrive.
+        counted.expanded_disk_mib = read_requested_mib(row)
+    require_capacity(row.organization_id, plan, size, max(disk_mib, counted.expanded_disk_mib), replaced=counted)

@@ -22,7 +22,7 @@ from provisioning.domain.spec import (
     ReleaseState,
     TaskState,
 )
-from provisioning.errors import PortTaken, RegionUnreachable
+from provisioning.errors import PortTaken, RegionUnreachable, ResizeFailed
 from tests.provisioning.fake_bucket import chain_of, manifest_of, segment_key
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.simulation.engines import TRANSFER_SECONDS, UNUSED_SECONDS, Engine, Node, NodeFault
@@ -41,6 +41,7 @@ class SimulatedRegion(FakeRegion):
     is_unreachable: bool = False
     is_store_down: bool = False
     can_grow_disks: bool = True
+    refuses_expansions: bool = False
     observations: int = 0
 
     def advance(self):
@@ -115,6 +116,7 @@ class SimulatedRegion(FakeRegion):
             cells=node.settings.size.cells,
             has_desired_data=node.timeline == desired.data.timeline,
             lacks_disk=node.disk_mib < desired.disk_mib,
+            disk_mib=node.disk_mib,
         )
         if report is None:
             return observed
@@ -186,6 +188,8 @@ class SimulatedRegion(FakeRegion):
         node.is_running = not node.has_crashed
 
     def expand_disks(self, desired, awaited, *, fencing_token):
+        if self.refuses_expansions:
+            raise ResizeFailed("The region cannot expand the volumes.")
         nodes = self._engine_of(desired, fencing_token).nodes
         for node in nodes.values():
             if self.can_grow_disks:

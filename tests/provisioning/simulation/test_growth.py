@@ -7,6 +7,7 @@ from provisioning import services
 from provisioning.domain.catalogue import SIZES
 from provisioning.models import Cluster, Size
 from provisioning.monitoring import readings
+from provisioning.selectors.quota import cluster_quota
 from provisioning.services.cluster import automatic_growth
 from tenants.models import OutgoingMail
 from tests.provisioning.conftest import cluster_request
@@ -113,6 +114,87 @@ def test_a_disk_that_never_arrives_is_not_billed_and_is_tried_again_later(world)
 
     assert (read_billed_mib(world), world.row.growth_obstacles) == (2048, {})
     assert list_mails(world) == ["growth_blocked", "cluster_grown"]
+
+
+def start_slow_expansion(world):
+    """Return an expansion that takes the plan's last room, and whose volume has not grown yet."""
+    judge = start(world)
+    LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=2048)
+    world.region.can_grow_disks = False
+    operation = judge.send("expand_disk")
+    world.run(5)
+    return operation
+
+
+def cancel(world, operation):
+    services.cancel_operation(actor=world.actor, operation_id=operation.pk)
+
+
+def supersede(world, _operation):
+    world.finish(Judge(world).send("restart"))
+
+
+def miss_deadline(world, operation):
+    assert world.finish(operation).state == "failed"
+
+
+def retry_and_cancel(world, operation):
+    miss_deadline(world, operation)
+    services.retry_operation(actor=world.actor, operation_id=operation.pk)
+    cancel(world, operation)
+
+
+def read_counted_mib(world):
+    return cluster_quota(world.actor).disk.used_mib
+
+
+@pytest.mark.parametrize("end", [cancel, supersede, miss_deadline, retry_and_cancel])
+def test_the_disk_of_an_ended_expansion_is_counted_and_is_billed_once_it_arrives(world, end):
+    end(world, start_slow_expansion(world))
+    world.run(60)
+    assert not world.list_open_operations()
+    assert (read_counted_mib(world), read_billed_mib(world)) == (2048, 1024)
+
+    world.engine.nodes[0].disk_mib = 3000
+    world.run(900)
+
+    assert (read_counted_mib(world), read_billed_mib(world)) == (2048, 2048)
+    assert world.engine.nodes[0].history_limit_mib == 512
+
+
+def test_an_expansion_that_never_reached_the_region_costs_nothing(world):
+    cancel(world, start(world).send("expand_disk"))
+
+    world.engine.nodes[0].disk_mib = 3000
+    world.run(900)
+
+    assert (read_counted_mib(world), read_billed_mib(world)) == (1024, 1024)
+
+
+def test_a_repeated_expansion_needs_its_room_only_once(world):
+    cancel(world, start_slow_expansion(world))
+    world.region.can_grow_disks = True
+
+    world.finish(Judge(world).send("expand_disk"))
+
+    assert read_billed_mib(world) == 2048
+
+
+def test_a_refusal_frees_the_room_of_an_ended_expansion(world):
+    cancel(world, start_slow_expansion(world))
+    world.region.refuses_expansions = True
+
+    world.finish(Judge(world).send("expand_disk"))
+
+    assert read_counted_mib(world) == 1024
+
+
+def test_a_move_frees_the_room_of_an_ended_expansion(world):
+    cancel(world, start_slow_expansion(world))
+
+    world.finish(Judge(world).send("move"))
+
+    assert read_counted_mib(world) == 1024
 
 
 def test_a_node_that_has_missed_an_expansion_is_told_when_it_is_back(world):

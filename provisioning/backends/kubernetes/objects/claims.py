@@ -29,6 +29,11 @@ class Claim:
         """The size of its volume, or 0 while it has none."""
         return to_mib((self._status.get("capacity") or {}).get("storage", "0"))
 
+    @property
+    def disk_mib(self) -> int:
+        """The largest disk that its volume has room for: the inverse of `volume_mib`."""
+        return max(self.capacity_mib - volume_mib(0), 0) // 2
+
     def is_smaller_than(self, mib: int) -> bool:
         """Return whether it has a volume with less than this capacity."""
         return 0 < self.capacity_mib < mib

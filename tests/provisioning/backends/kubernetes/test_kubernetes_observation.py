@@ -426,3 +426,10 @@ def test_lenient_probes_need_new_pods_only_when_they_are_turned_on() -> None:
 
     assert digest_with(lenientProbes=False, storage={"minimumMiB": 4096}) == digest_with()
     assert digest_with(lenientProbes=True) != digest_with()
+
+
+@pytest.mark.parametrize(("capacity", "disk_mib"), [("0", 0), ("2560Mi", 1024), ("4608Mi", 2048)])
+def test_a_nodes_disk_follows_its_volumes_capacity(capacity, disk_mib):
+    claim = {"metadata": {"name": "data-engine-0"}, "status": {"capacity": {"storage": capacity}}}
+
+    assert observe(claims=(claim,)).node(0).disk_mib == disk_mib
