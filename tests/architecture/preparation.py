@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from billing.models import Budget, Coupon
-from provisioning import services
+from provisioning import selectors, services, workflows
 from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.services.closing.requests import close
@@ -59,8 +59,12 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.add_erasure(waits=True)
         if "monitor" in route.pattern:
             ids |= engine.add_monitor()
-        if "/view/tasks/" in route.pattern:
+        if "/view/tasks/" in route.pattern or action == "task-changes":
             ids |= dict.fromkeys(("task_key", "key"), engine.add_task_with_form())
+        if action == "comment-deletion" or (method, action) == ("patch", "comments"):
+            cluster = selectors.cluster(actor, cluster_id)
+            comment = workflows.change(actor, cluster, "add_task_comment", ids["task_key"], {"text": "Unchecked"})
+            ids |= {"comment_id": comment["id"]}
         if "/resources/" in route.pattern:
             ids |= dict.fromkeys(("resource_key", "key"), engine.deploy("unused"))
         if "wait_key" in route.pattern or action == "instances":
@@ -116,6 +120,13 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
     elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
         put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
     return ids
+
+
+def targets_for(route: Route, ids: dict[str, str]) -> dict[str, Any]:
+    """Return the fields of a route that names a prepared object in its body instead of its path."""
+    if route.pattern.endswith("/task-changes"):
+        return {"tasks": [{"key": ids["key"]}]} if route.is_api else {"task": f"key={ids['key']}"}
+    return {"id": ids["comment_id"]} if "comment_id" in ids else {}
 
 
 def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:

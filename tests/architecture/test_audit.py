@@ -19,7 +19,7 @@ from tenants.services import device_codes
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.forms import FORMS, form_for
-from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for
+from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for, targets_for
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
 from tests.conftest import RestClient, WebClient, set_role
 from tests.factories import Person, make_invitation, make_person, sign_in_with_factor
@@ -103,23 +103,31 @@ def assert_one_event(events: list[AuditEvent], person: Person, response: Any) ->
 
 
 def test_api_change_records_one_event(
-    ready: TenantResources, alice: Person, api: Callable[[Person], RestClient], view_engine: ViewEngine
+    ready: TenantResources,
+    alice: Person,
+    api: Callable[[Person], RestClient],
+    view_engine: ViewEngine,
+    subtests: pytest.Subtests,
 ) -> None:
     client, known = api(alice), set(AuditEvent.objects.values_list("pk", flat=True))
     sign_in_with_factor(client, alice.user)
     for method, route in write_routes("/api/"):
         body = BODIES.get((method, route.pattern), body_of(method, route, ready))
-        with rolled_back():
+        with subtests.test(f"{method} {route.pattern}"), rolled_back():
             ids = prepare_cluster(ready, route, view_engine, method)
             before = known | {event.pk for event in events_except(known)}
-            body = body | server_for(route, view_engine)
+            body = body | server_for(route, view_engine) | targets_for(route, ids)
             response = getattr(client, method)(route.address(ids), body, format="json")
             assert 200 <= response.status_code < 300, (method, route.pattern, response.content)
             assert_one_event(events_except(before), alice, response)
 
 
 def test_console_change_records_one_event(
-    ready: TenantResources, alice: Person, browser: Callable[[Person], WebClient], view_engine: ViewEngine
+    ready: TenantResources,
+    alice: Person,
+    browser: Callable[[Person], WebClient],
+    view_engine: ViewEngine,
+    subtests: pytest.Subtests,
 ) -> None:
     client, known = browser(alice), set(AuditEvent.objects.values_list("pk", flat=True))
     sign_in_with_factor(client, alice.user)
@@ -127,7 +135,7 @@ def test_console_change_records_one_event(
     for _, route in write_routes("/"):
         if route.pattern.startswith("/api/") or refuses_post(visitor, route.address(ready.ids_for(route.pattern))):
             continue
-        with rolled_back():
+        with subtests.test(route.pattern), rolled_back():
             ids = prepare_cluster(ready, route, view_engine)
             before = known | {event.pk for event in events_except(known)}
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
@@ -137,6 +145,8 @@ def test_console_change_records_one_event(
                 query = {"definition": view_engine.deploy("orders")}
             if route.pattern.endswith("/release-timers"):
                 query = {"process": "orders"}
+            if route.pattern.endswith("/saved-views"):
+                query = {"page": "jobs"}
             if "/cluster-variables/" in route.pattern:
                 query = {"name": "orders"}
             if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
@@ -153,7 +163,7 @@ def test_console_change_records_one_event(
             confirmation |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
             if route.pattern == "/device":
                 confirmation |= {"user_code": device_codes.start(scopes=(), source_address="")[1]}
-            confirmation |= server_for(route, view_engine)
+            confirmation |= server_for(route, view_engine) | targets_for(route, ids)
             response = client.post(route.address(ids), confirmation | form_for(route.pattern), query_params=query)
             if response.status_code != 405:  # 405: a read-only page
                 assert_one_event(events_except(before), alice, response)

@@ -16,6 +16,7 @@ from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cl
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import set_role
 from tests.factories import make_invitation, make_person, sign_in_with_factor
+from tests.service.market import turn_rules_on
 from tests.views import view_engine
 
 __all__ = ["ready", "view_engine"]
@@ -163,6 +164,8 @@ def test_every_read(endpoints, ready, api, view_engine, subtests):
             route = endpoint.route
             if route.pattern.endswith("/closure"):
                 prepare_cluster(ready, route, view_engine, "delete")
+            if endpoint.id == "get_offer":
+                turn_rules_on()
             if endpoint.is_of_view or route.pattern.endswith("/nodes"):
                 view_engine.serve(ready.cluster)
             ids = ready.ids_for(route.pattern)
