@@ -30,7 +30,10 @@ class LoggedChangeQuery(Input, kw_only=True):
     ] = []
     limit: Annotated[int, msgspec.Meta(ge=1, le=200), about("50 by default.")] = 50
     cursor: Annotated[
-        str, msgspec.Meta(pattern="^[0-9]{0,18}$"), about("`next_cursor` of the previous page.", blank=True)
+        str,
+        msgspec.Meta(pattern="^[0-9]{0,18}$"),
+        about("`next_cursor` of the previous page.", blank=True),
+        about(pattern="^[0-9]{0,18}$", invalid="Use the next_cursor of the previous page."),
     ] = ""
 
 
