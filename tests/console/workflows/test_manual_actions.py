@@ -112,7 +112,7 @@ def test_a_job_and_its_boundary_events_offer_their_actions(ann):
     assert "The worker “packer” has this job" in ann.open(actions["Complete job"])
     ann.submit(actions["Throw error"], code="EMPTY")
     assert "Nothing catches the error 'EMPTY'" in ann.open(first)
-    assert set(ann.actions(first)) == {"Publish message", "Fire timer"}
+    assert set(ann.actions(first)) == {"Publish message", "Fire timer", "Move timer"}
     ann.submit(f"pause-process?name={process}")
     refused = ann.refuse(actions["Fire timer"], request_id="used-up")
     assert ("stands still" in refused, "used-up" in refused) == (True, False)
