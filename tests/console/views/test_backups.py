@@ -74,9 +74,9 @@ def test_backup_pages_poll_only_while_work_is_in_progress(browser: Browser, alic
 
 def test_a_result_says_if_the_history_was_not_checked(browser: Browser, alice: Person, healthy: Cluster) -> None:
     backup = make_backup(healthy, verified_at=Now(), recovery_seconds=42.0, loss_seconds=7200.0)
-    assert "cannot check that" not in text_of(browser(alice), page("backup", backup.pk))
+    assert "has not checked the history" not in text_of(browser(alice), page("backup", backup.pk))
     Backup.objects.update(release="1.8.0")
-    assert "release 1.8.0 cannot check that" in text_of(browser(alice), page("backup", backup.pk))
+    assert "has not checked the history" in text_of(browser(alice), page("backup", backup.pk))
 
 
 def test_restore_test_results_are_shown(browser: Browser, alice: Person, healthy: Cluster) -> None:
