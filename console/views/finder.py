@@ -109,6 +109,8 @@ def search_view(actor: Actor, detail: ClusterDetail, query: str) -> dict[str, An
         # The search for values comes last and may give up. A process that was found before still counts.
         if not _match(entries, query):
             return {"matches": [], "unsearched": detail.row.name, "reason": error.message}
+    # A part of the cluster's name matches all its processes, which must not crowd out the one that is meant.
+    entries.sort(key=lambda entry: query.casefold() not in (entry.title.casefold(), entry.id.casefold()))
     return {"matches": _match(entries, query)}
 
 

@@ -266,10 +266,10 @@ def test_a_filtered_list_is_downloaded_whole(user, api, alice, view, view_engine
 
 
 def test_the_finder_keeps_a_process_if_the_search_for_values_gives_up(user, view, process, monkeypatch):
-    def query(actor, cluster, path, parameters=None, real=workflows.query):
+    def query(actor, cluster, path, parameters=None, real=workflows.query, **options):
         if path == "value-matches":
             raise SearchTooBroad("That took too long.")
-        return real(actor, cluster, path, parameters)
+        return real(actor, cluster, path, parameters, **options)
 
     monkeypatch.setattr(workflows, "query", query)
     assert f'/processes/{process}"' in text_of(user, f"{view}/matches?q={process}")
@@ -323,6 +323,9 @@ def test_the_finder_has_a_process_for_those_who_may_see_it(user, browser, acorn,
 
 def test_the_finder_offers_a_process_beside_a_cluster_of_that_name(user, view, view_engine):
     view_engine.deploy("order")
+    for number in range(12):
+        view_engine.deploy(f"busy-{number}")
+        view_engine.start(f"busy-{number}")
     assert f"{view}/matches?q=order" in user.get(f"{view}/find?q=order", headers={"HX-Request": "true"}).text
     assert f'href="{view}/processes/order"' in user.get(f"{view}/find?q=order").text
 
