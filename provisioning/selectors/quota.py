@@ -59,7 +59,8 @@ def select_requested_disks(cluster: UUID | OuterRef) -> QuerySet[Operation, Any]
 
 def read_requested_mib(row: Cluster) -> int:
     """Return the expanded disk that a cluster has or may still get, or 0."""
-    return max([row.expanded_disk_mib, *select_requested_disks(row.pk)[:1]])
+    sizes: list[int] = [row.expanded_disk_mib, *select_requested_disks(row.pk)[:1]]
+    return max(sizes)
 
 
 def select_claimed_disk() -> Greatest:
