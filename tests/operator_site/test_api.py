@@ -16,7 +16,7 @@ from drf_spectacular.validation import validate_schema
 
 from config.web.openapi import OPERATOR_API as API
 from provisioning import services
-from provisioning.models import Announcement
+from provisioning.models import Announcement, SanctionCase
 from tenants import mail
 from tenants.models import AuditEvent, OperatorToken, OutgoingMail, User
 from tenants.roles import API_SCOPES
@@ -39,7 +39,7 @@ REASON = {"reason": "Sends spam."}
 BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release": "x"}, "retry": {}, "cancel": {}}
 BODIES |= {"move": REASON | {"region": "x"}, "recover": REASON | {"region": "x"}, "drain": REASON | {"pace": "now"}}
 BODIES |= {"reserve-region": BODIES["move"], "end-reservation": BODIES["move"], "confine": REASON | {"regions": ["x"]}}
-BODIES |= {"resend": {}}
+BODIES |= {"resend": {}, "change-plan": REASON | {"plan": "team"}}
 
 
 def list_requests():
@@ -93,7 +93,9 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
             is_allowed = role == "fleet" or (role == "support" and not is_for_fleet)
             if name in ("close", "undo-closure"):
                 is_allowed = role == "support"
-            if "/invoices/" in address:
+            if name in ("approve", "withdraw-approval", "hold-case", "release-case"):
+                is_allowed = role in ("support", "billing")
+            if "/invoices/" in address or name == "change-plan":
                 is_allowed = role == "billing"
             body = BODIES.get(name, REASON)
             assert client.post(address, body, format="json").status_code == (404 if is_allowed else 403), address
@@ -108,6 +110,7 @@ def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, d
     cluster.save(update_fields=["tags"])
     Announcement.objects.create(text="Later")
     make_invoice(charlie.organization)
+    SanctionCase.objects.create(organization=charlie.organization)
     validate_schema(document)
     assert sum(map(len, document["paths"].values())) == len(list_requests())
     for path in (path for path in document["paths"] if "{" not in path and "get" in document["paths"][path]):

@@ -29,6 +29,7 @@ from provisioning.models import (
     KeptFigures,
     Region,
     Release,
+    SanctionCase,
 )
 from provisioning.monitoring import kept, survey
 from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS, RESTARTS_PER_HOUR
@@ -161,6 +162,9 @@ def break_rows(person):
     sign_in_outages.record_failure()
     rows["broker"] = rows["sign_in"] = rows["authority"]
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
+    rows["cases"] = SanctionCase.objects.create(
+        organization=person.organization, waiting_since=Now() - timedelta(days=3)
+    )
     rows["notice"] = Announcement.objects.create(text="Unreachable", is_draft=True, is_automatic=True)
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
     rows["drafts"] = update(make_draft(person.organization), hold_reasons=["exchange_rate"])

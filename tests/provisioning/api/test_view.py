@@ -103,6 +103,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_decision()
     ids |= view_engine.add_draft()
+    ids["change_id"] = view_engine.add_change()
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])
     wait_until(lambda: read(client, f"{view}/monitors/orders/comparison")["result"])
     needs = {"value-matches": {"value": "o-1"}, "key-samples": {"processes": process, "variable_key": "order"}}
@@ -134,6 +135,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
             sample = samples.get(parameter["name"], kind.get("items", kind).get("enum", ["1"])[0])
             value = "2999-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
             address = f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}"
+            if parameter["name"] == "cursor" and path.endswith("/changes"):
+                value = "1"
             if parameter["name"] == "subprocess":
                 assert "no such subprocess" in client.get(address, {"subprocess": value}).text
                 continue
