@@ -26,6 +26,7 @@ from billing.services.prices.price_notice import giving_notice
 from common.errors import InvalidRequest
 from provisioning.admin.impacts import find_excesses, title_of_limit
 from tenants.admin.base import ChangeForm, OperatorAdmin
+from tenants.admin.display import yes_or_no
 from tenants.admin.impact import Impact
 from tenants.db_time import database_now
 from tenants.models import Organization
@@ -58,7 +59,8 @@ class PlanForm(ChangeForm):
 class PlanAdmin(OperatorAdmin):
     """Plans and their limits."""
 
-    list_display = ("name", "slug", *LIMITS, "is_offered", "requirement")
+    list_display = ("name", "slug", *LIMITS, "offered", "requirement")
+    offered = yes_or_no("is_offered", "offered")
     ordering = ("max_clusters",)
     form = PlanForm
     may_add = may_change = may_delete = True

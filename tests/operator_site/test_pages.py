@@ -14,7 +14,7 @@ from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 from django.urls import reverse
 
-from billing.models import Subscription
+from billing.models import ServiceRules, Subscription
 from provisioning.domain.enums import OrphanState, PauseReason
 from provisioning.models import Channel, Cluster, Installation, Operation, Orphan, Region, Release
 from provisioning.services import orphans, stale_database
@@ -49,6 +49,9 @@ def test_a_regions_action_does_not_speak_of_one_organization(site: WebClient, cl
 
 
 def test_every_page_shows_rows_of_every_organization(site: WebClient, cluster: Cluster) -> None:
+    ServiceRules.objects.create(
+        terms_url="https://seller.example/terms", terms_version="1", support_email="help@seller.example"
+    )
     request = site.get("/operator/").wsgi_request
     for model, page_admin in admin.site._registry.items():
         label = f"{model._meta.app_label}_{model._meta.model_name}"

@@ -24,6 +24,8 @@ WRITERS = {
     ".*/actions/(resize|upgrade|move|recover|continue)/|provisioning/region/": ("fleet",),
     ".*/actions/(reserve-region|end-reservation|confine|lift-confinement)/": ("fleet",),
     ".*/actions/(close|undo-closure)/": ("support",),
+    ".*/actions/change-plan/": ("billing",),
+    ".*/actions/(approve|withdraw-approval|hold-case|release-case)/": ("support", "billing"),
     ".*/actions/|provisioning/(operation|announcement)/|.*/(reconcile|logs)/": ("support", "fleet"),
     "billing/limitexception/": ("support", "billing"),
     "billing/.": ("billing",),
