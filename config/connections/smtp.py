@@ -17,12 +17,12 @@ from config.connections import mail_tokens
 class EmailBackend(smtp.EmailBackend):
     """Accepts the same mail servers on every Python."""
 
-    def __init__(self, **options: Any) -> None:
+    def __init__(self, host: str | None = None, port: int | None = None, **options: Any) -> None:
         self._oauth = getattr(settings, "EMAIL_OAUTH", None)
         if self._oauth:
             # Django must not send the client's secret to the mail server.
             options["password"] = ""
-        super().__init__(**options)
+        super().__init__(host, port, **options)
 
     def open(self) -> bool | None:
         """Connect and log in. Raises `OSError`."""
