@@ -30,6 +30,7 @@ from django.test import Client  # noqa: E402
 from django.urls import reverse  # noqa: E402
 
 from billing.enums import BudgetAction, BudgetBasis  # noqa: E402
+from billing.models import Plan, ServiceRules  # noqa: E402
 from billing.pricing.periods import Period  # noqa: E402
 from billing.pricing.thresholds import BudgetRules, Threshold  # noqa: E402
 from billing.services import budgets  # noqa: E402
@@ -148,6 +149,10 @@ def _add_billing(actor: Actor) -> UUID:
     period, organization = Period.at(now).previous, actor.organization
     corrections.add_adjustment(actor=actor, organization_id=organization, amount=1, reason="Help", now=period.since)
     (draft,) = drafts.write_drafts(organization_ids=[organization], period=period, now=now, review_until=now)
+    ServiceRules.objects.create(
+        terms_url="https://seller.example/terms", terms_version="1", support_email="help@seller.example"
+    )
+    Plan.objects.update(is_offered=True)
     return draft.pk
 
 
@@ -161,6 +166,7 @@ def _paths(values: Mapping[str, object], api_values: Mapping[str, object]) -> di
             given = {"name": INDEX, **given}
             arguments = {name: given[name] for name in pattern.pattern.converters}
             paths[route] = reverse(f"console:{pattern.name}", kwargs=arguments)
+    paths["/plan/change"] += "?plan=free"
     return paths
 
 
