@@ -17,7 +17,8 @@ from tools.bench.engine_inside.workloads.target import Target, for_each
 from tools.bench.support.sizes import sized
 
 # Below /v2, a total counts up to 10,000 matches, so the smaller history has that many instances.
-_ROWS = sized(5000, tiny=20)
+# Each fetch keeps its job, so even a tiny run needs more jobs in one region than it has fetches.
+_ROWS = sized(5000, tiny=80)
 _REPEATS = sized(10, tiny=1)
 _SCANS = 8
 _NEWEST = "sortOrder=desc&maxResults=20&sortBy"
