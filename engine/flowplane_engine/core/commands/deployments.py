@@ -243,6 +243,8 @@ class Deployments:
         if not self._state.catalogue.has_had(resource.key):
             if isinstance(resource, AddDecisions) and resource.is_camunda7:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+            if isinstance(resource, AddDecisions) and resource.former_ids:
+                require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             resources = self._state.resources
             if isinstance(resource, AddForm):
                 self._check_order(resource.key, resources.latest_forms.get(resource.form_id))
@@ -333,7 +335,7 @@ class Deployments:
         if not self._state.catalogue.has_had(process.key):
             if process.is_camunda7 or process.has_job_priorities:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
-            if process.copies_collections or process.adopts_correlation_key:
+            if process.copies_collections or process.adopts_correlation_key or process.former_id:
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._check_order(process.key, self._state.latest.get(process.process_id))
             self._tokens.emit(ProcessDeployed(*astuple(process)))

@@ -60,6 +60,7 @@ class ProcessDeployed(Event, tag=1):
     expression, which must not be evaluated again when the log is read. For `bound`, see `core.flow.bindings`.
     Releases before 1.8.0 ignored job priorities, so their versions lack `has_job_priorities` whatever the file says.
     Versions from before 1.9.0 lack `copies_collections` and `adopts_correlation_key` in the same way.
+    For `former_id`, see `core.flow.former_ids`.
     """
 
     key: int
@@ -74,6 +75,7 @@ class ProcessDeployed(Event, tag=1):
     has_job_priorities: bool = False
     copies_collections: bool = False
     adopts_correlation_key: bool = False
+    former_id: str = ""
 
 
 class InstanceStarted(Event, tag=2):
@@ -461,6 +463,14 @@ class ChangeNoted(Event, tag=117):
 
     key: int
     changes: dict[str, bool]
+
+
+class FormerIdSet(Event, tag=160):
+    """A process instance keeps the id that it had in Camunda 7. With a `job_key`, that job of an element does."""
+
+    key: int
+    former_id: str
+    job_key: int = 0
 
 
 EVENTS: tuple[type[Event], ...] = tuple(Event.__subclasses__())

@@ -29,6 +29,7 @@ class AddProcess(_Request, tag=1):
     has_job_priorities: bool = False
     copies_collections: bool = False
     adopts_correlation_key: bool = False
+    former_id: str = ""
 
 
 class Subscribe(_Request, tag=2, omit_defaults=True):
@@ -107,7 +108,10 @@ class DeliverSignal(_Request, tag=6):
 
 
 class AddDecisions(_Request, tag=7):
-    """The first partition has deployed a DMN file. `decisions` has each decision's key and version, by its id."""
+    """The first partition has deployed a DMN file. `decisions` has each decision's key and version, by its id.
+
+    `former_ids` is by the same ids (`core.flow.former_ids`).
+    """
 
     key: int
     version: int
@@ -115,6 +119,7 @@ class AddDecisions(_Request, tag=7):
     decisions: dict[str, tuple[int, int]]
     resource_name: str = ""
     is_camunda7: bool = False
+    former_ids: dict[str, str] = {}
 
 
 class AddForm(_Request, tag=8):

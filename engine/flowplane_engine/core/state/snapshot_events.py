@@ -31,6 +31,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
             process.start_messages,
             is_camunda7=process.is_camunda7,
             has_job_priorities=process.has_job_priorities,
+            former_id=process.former_id,
         )
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
@@ -66,6 +67,8 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
         yield e.ElementEntered(row.key, row.parent_key, row.element, row.position)
     yield e.ElementMigrated(row.key, row.process_key, row.element)
     yield from (e.TokenArrived(row.key, flow) for flow in row.arrived_flows)
+    if row.former is not None:
+        yield e.FormerIdSet(row.key, *row.former)
     if row.variables != NO_VARIABLES:
         yield e.VariablesSet(row.key, row.variables, types=row.types)
     if row.items:

@@ -252,6 +252,7 @@ class State:
             e.VariablesCopied: self._copy_variables,
             e.VariableAppended: self._append_to_variable,
             e.ChangeNoted: self._note_change,
+            e.FormerIdSet: self._set_former_id,
             e.LoopStarted: self._start_loop,
             e.LoopItemCompleted: self._complete_item,
             e.LoopEnded: self._end_loop,
@@ -481,6 +482,9 @@ class State:
 
     def _note_change(self, event: e.ChangeNoted) -> None:
         self.instances[event.key].noted_changes = event.changes
+
+    def _set_former_id(self, event: e.FormerIdSet) -> None:
+        self.instances[event.key].former = (event.former_id, event.job_key)
 
     def _start_loop(self, event: e.LoopStarted) -> None:
         instance = self.instances[event.key]

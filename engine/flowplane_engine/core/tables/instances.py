@@ -49,6 +49,7 @@ class ElementInstance:
         noted_changes: see `ChangeNoted`.
         branch_ended_at: of a join or scope, when the last of its tokens so far has ended (`core.flow.moments`).
         job_delay: the two times of `JobDelayed`.
+        former: the `former_id` and `job_key` of `FormerIdSet`.
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.flow.tracing`.
         business_id, tags: what the client has named a top-level instance.
@@ -84,6 +85,7 @@ class ElementInstance:
     branch_ended_at = RareField(0)
     job_delay = RareField[tuple[int, int] | None](None)
     suspension = RareField[Suspension | None](None)
+    former = RareField[tuple[str, int] | None](None)
     resumed_at = RareField(0)
     noted_changes: RareField[dict[str, bool] | None] = RareField(None)
     correlation_key = RareField("")

@@ -148,6 +148,7 @@ class ProcessVersions(Mapping[int, Process]):
         process.resource_name = row.resource_name
         process.copies_collections = row.copies_collections
         process.adopts_correlation_key = row.adopts_correlation_key
+        process.former_id = row.former_id
         process.start_messages = row.start_messages
         process.bound = row.bound
         self._compiled[row.key] = process

@@ -64,6 +64,7 @@ class ProcessRow(_Row):
     has_job_priorities: bool = False
     copies_collections: bool = False
     adopts_correlation_key: bool = False
+    former_id: str = ""
 
 
 class InstanceRow(_Row):
@@ -95,6 +96,7 @@ class InstanceRow(_Row):
     suspension: Suspension | None = None
     resumed_at: int = 0
     job_delay: tuple[int, int] | None = None
+    former: tuple[str, int] | None = None
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.tables.camunda7_ids import name_activity, name_definition, name_execution, name_task
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute
 from flowplane_engine.languages.feel import EvaluationError, as_text, decode_json
@@ -112,13 +113,12 @@ class JuelHost:
             return Stored(join(read_attribute(self.task_headers, name)))
         instance = self.instance
         element = instance.element
-        process = element.process
         texts = {
-            "id": str(self.task_key if owner == "task" else instance.key),
-            "executionId": str(instance.key),
-            "activityInstanceId": str(instance.key) if element.scope is None else f"{element.id}:{instance.key}",
-            "processInstanceId": str(instance.process_instance.key),
-            "processDefinitionId": f"{process.id}:{process.version}:{process.key}",
+            "id": name_task(instance, self.task_key) if owner == "task" else name_execution(instance),
+            "executionId": name_execution(instance),
+            "activityInstanceId": name_activity(instance),
+            "processInstanceId": name_execution(instance.process_instance),
+            "processDefinitionId": name_definition(element.process),
             "processBusinessKey": instance.process_instance.business_id,
             "businessKey": instance.process_instance.business_id,
             "currentActivityId": (self.element or element).id,
