@@ -99,7 +99,7 @@ signIn:
     # Whether only operators may sign in with a password or passkey.
     only: false
 
-# Payment by card, which docs/billing/payments.md explains. Without it, invoices are allocated to cost centres.
+# Payment by card, which docs/admin/billing.md explains. Without it, invoices are allocated to cost centres.
 stripe:
   enabled: false
   # Secret with secret-key and webhook-secret. Only web and clock get it.

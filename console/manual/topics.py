@@ -11,8 +11,8 @@ TOPICS = {
     "docs/admin/former-engines.md": ("cluster_stop-former", "cluster_delete-former", "cluster_start-on-new"),
     "docs/billing/budgets.md": ("budget", "cluster_sleep"),
     "docs/billing/invoices.md": ("invoice", "billing_details"),
-    "docs/billing/payments.md": ("billing_pay", "billing_card"),
-    "docs/billing/plans.md": ("plan",),
+    "docs/billing/invoices.md#paying-invoices": ("billing_pay", "billing_card"),
+    "docs/billing/prices.md#plans-terms-and-cards": ("plan",),
     "docs/billing/prices.md": ("billing_prices",),
     "docs/billing/usage.md": ("usage",),
     "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),
@@ -36,13 +36,13 @@ TOPICS = {
     "docs/run/changing-a-cluster.md": ("cluster", "operation"),
     "docs/run/growth.md": ("cluster_expand-disk", "cluster_growth"),
     "docs/run/closing.md": ("organization_close", "account_close", "account_export", "closure", "view_download"),
-    "docs/run/comparison.md": ("view_monitor_comparison", "view_monitor_model"),
+    "docs/run/monitors.md#comparing-a-monitor-with-a-model": ("view_monitor_comparison", "view_monitor_model"),
     "docs/run/console.md": ("clusters", "find", "notifications"),
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
-    "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
+    "docs/run/changing-a-cluster.md#maintenance-windows": ("cluster_maintenance", "maintenance"),
     "docs/build/camunda7.md#check-your-models": ("view_deploy_report",),
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
-    "docs/run/editor.md": ("view_editor", "view_draft"),
+    "docs/run/models.md#editing": ("view_editor", "view_draft"),
     "docs/run/models.md#starting-and-stepping-through": (
         "view_start",
         "view_publish",
@@ -54,7 +54,7 @@ TOPICS = {
     "docs/run/sign-in.md": ("company_",),
     "docs/run/people.md": ("departure",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit", "sign_in_policy"),
-    "docs/run/scim.md": ("scim",),
+    "docs/run/sign-in.md#members-from-your-directory-scim": ("scim",),
     "docs/run/sleep.md": ("cluster_sleep_when_unused",),
     "docs/run/tasks.md": ("form_", "group"),
     "docs/run/working-on-tasks.md": ("view_task", "tasks"),
@@ -68,5 +68,10 @@ TOPICS = {
 def help_url(url_name: str) -> str:
     """Return the address of the page that explains a console page, or of the index."""
     matches = [(len(start), page) for page, starts in TOPICS.items() for start in starts if url_name.startswith(start)]
-    name, mark, anchor = max(matches, default=(0, INDEX))[1].partition("#")
+    return manual_url(max(matches, default=(0, INDEX))[1])
+
+
+def manual_url(target: str) -> str:
+    """Return the console's address for a page of the manual, whose name may end in an anchor."""
+    name, mark, anchor = target.partition("#")
     return reverse("console:manual", args=[name]) + mark + anchor

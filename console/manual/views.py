@@ -6,14 +6,15 @@ import mimetypes
 from functools import cache
 
 from django.db import transaction
-from django.http import Http404, HttpRequest, HttpResponse
+from django.http import Http404, HttpRequest, HttpResponse, HttpResponseRedirect
 from django.template.loader import render_to_string
 from django.views.decorators.http import require_safe
 from markdown_it import MarkdownIt
 
-from console.manual.pages import INDEX, LINK, ROOT, find_linked_files, read_contents, resolve
+from console.manual.pages import INDEX, LINK, MOVED_PAGES, ROOT, find_linked_files, read_contents, resolve
 from console.manual.search import MAX_QUERY_LENGTH, SearchIndex
 from console.manual.sections import split_sections
+from console.manual.topics import manual_url
 
 _DEEPEST_LISTED_LEVEL = 3
 _GLOSSARY = "docs/start/concepts.md"
@@ -26,6 +27,8 @@ def manual(request: HttpRequest, name: str) -> HttpResponse:
     """Return the search, or one file. A file's address mirrors its path, so relative links work unchanged."""
     if name == "search":
         return HttpResponse(_render_search(request.GET.get("q", "")))
+    if name in MOVED_PAGES:
+        return HttpResponseRedirect(manual_url(MOVED_PAGES[name]))
     if name not in _public_files():
         raise Http404("The manual has no such page.")
     if name.endswith(".md"):

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from console.manual.pages import INDEX, anchor_of, find_linked_files, read_contents
+from console.manual.pages import INDEX, MOVED_PAGES, anchor_of, find_linked_files, read_contents
 from tests.sources import list_sources
-from tools.manual.site import build_site
+from tools.manual.site import build_site, write_redirects
 
 ROOT = Path(__file__).parents[2]
 FILES = list_sources(ROOT)
@@ -50,7 +50,7 @@ def test_pages_that_code_and_charts_name_exist():
         for link in re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", (ROOT / name).read_text("latin-1"))
     }
     assert named
-    assert [link for link in named if not leads_somewhere(ROOT, link)] == []
+    assert [link for link in named - MOVED_PAGES.keys() if not leads_somewhere(ROOT, link)] == []
 
 
 @pytest.mark.parametrize("page", ["architecture", "how-to-add"])
@@ -65,6 +65,12 @@ def test_the_index_lists_every_page():
     listed = {name for pages in read_contents(ROOT).values() for _title, name in pages}
     assert set(MANUAL) - listed == {INDEX}
     assert {name for name in FILES if name.startswith("docs/adr/")} <= find_linked_files(ROOT)
+
+
+def test_the_site_redirects_a_moved_page(tmp_path):
+    write_redirects(tmp_path)
+
+    assert "url=../models/#editing" in (tmp_path / "run/editor/index.html").read_text()
 
 
 @pytest.mark.parametrize(("link", "is_built"), [("page.md#page", True), ("page.md#gone", False), ("gone.md", False)])

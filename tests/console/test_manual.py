@@ -51,6 +51,13 @@ def test_no_other_file_is_served(client, db, name):
     assert client.get(f"/manual/{name}").status_code == 404
 
 
+def test_a_moved_page_leads_to_its_section(client):
+    response = client.get("/manual/docs/run/editor.md")
+
+    assert response.status_code == 302
+    assert response["Location"] == "/manual/docs/run/models.md#editing"
+
+
 def test_a_page_lists_its_sections(client):
     page = client.get("/manual/docs/run/tasks.md").text
 

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from console.manual.pages import INDEX, LINK, find_linked_files, read_contents, resolve
+from console.manual.pages import INDEX, LINK, MOVED_PAGES, find_linked_files, read_contents, resolve
 
 
 def build_site(root: Path, folder: Path) -> int:
@@ -27,7 +27,21 @@ def build_site(root: Path, folder: Path) -> int:
     navigation = json.dumps([{"Overview": _place(INDEX)}, *sections])
     settings = Path(__file__).with_suffix(".yml").read_text("utf-8")
     (folder / "mkdocs.yml").write_text(f"{settings}nav: {navigation}\n", "utf-8")
-    return subprocess.run([sys.executable, "-m", "zensical", "build", "--strict"], cwd=folder, check=False).returncode
+    build = subprocess.run([sys.executable, "-m", "zensical", "build", "--strict"], cwd=folder, check=False)
+    write_redirects(folder / "site")
+    return build.returncode
+
+
+def write_redirects(site: Path) -> None:
+    """Lead the address of each moved page to its section. The site has a folder for each page."""
+    for name, target in MOVED_PAGES.items():
+        page, _, anchor = target.partition("#")
+        old_folder = _place(name).removesuffix(".md")
+        new_folder = _place(page).removesuffix(".md")
+        url = f"{posixpath.relpath(new_folder, old_folder)}/#{anchor}"
+        redirect = site / old_folder / "index.html"
+        redirect.parent.mkdir(parents=True, exist_ok=True)
+        redirect.write_text(f'<!doctype html><meta http-equiv="refresh" content="0; url={url}">\n', "utf-8")
 
 
 def _place(name: str) -> str:

@@ -4,7 +4,7 @@ docs_dir: source
 theme:
   # The default fonts would come from another host.
   font: false
-  features: [content.code.copy, navigation.footer, navigation.tabs, search.highlight]
+  features: [content.code.copy, navigation.footer, search.highlight]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: teal, accent: teal}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: teal, accent: teal}

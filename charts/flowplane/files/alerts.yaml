@@ -433,7 +433,7 @@ groups:
         annotations:
           concern: closures
           summary: The closure of an organization or an account is a day late.
-          runbook: docs/run/closing.md#for-operators
+          runbook: docs/admin/operator-actions.md#closures
       - alert: FlowplanePaymentErrors
         expr: max without (instance, pod) (flowplane_concerns{concern="payments"}) > 0
         for: 1h
@@ -456,7 +456,7 @@ groups:
         annotations:
           concern: invoice_files
           summary: Invoices were mailed without their PDF, because the clock process could not make it.
-          runbook: docs/billing/invoices.md#pango-and-fonts
+          runbook: docs/admin/billing.md#pango-and-fonts
       - alert: FlowplaneClustersMisplaced
         expr: max without (instance, pod) (flowplane_concerns{concern="misplaced"}) > 0
         for: 5m

@@ -8,4 +8,4 @@ from provisioning.domain.history_losses import HistoryState
 
 @pytest.mark.parametrize("state", [it for it in HistoryState if it not in (HistoryState.UNKNOWN, HistoryState.KEPT)])
 def test_the_manual_names_each_reason(state):
-    assert f"`{state}`" in (CHECKOUT / "docs/run/view.md").read_text()
+    assert f"`{state}`" in (CHECKOUT / "docs/admin/history.md").read_text()

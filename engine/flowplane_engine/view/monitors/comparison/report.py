@@ -52,7 +52,7 @@ class _Finding:
 
 
 def compare(model: Model, cases: Cases) -> _Json:
-    """Return the result that docs/run/comparison.md describes. Raises `ModelError`."""
+    """Return the result that docs/run/monitors.md describes. Raises `ModelError`."""
     try:
         return _Comparison(model, cases).describe()
     except NoWayToEnd:
