@@ -155,6 +155,11 @@ def complete_item(step: JuelStep, body: ElementInstance) -> bool:
     completed = body.entered_children - body.child_count + 1 - body.loop.terminated_count
     for name, value in _count_items(loop, len(body.loop.items) - body.loop.terminated_count, completed).items():
         step.set_at(body, name, value, is_local=True)
+    if loop.is_sequential and body.element.compensation_handler is not None:
+        # In Camunda 7, these belong to the whole loop, so each run of its handler sees those of the last item.
+        for name in ("loopCounter", loop.item_name):
+            if own := step.host.get_variable(name, is_local=True):
+                step.set_at(body, name, own, is_local=True)
     return loop.completion_condition is not None and loop.completion_condition.evaluate(step.context, "boolean")
 
 

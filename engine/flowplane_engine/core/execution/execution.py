@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from flowplane_engine.core.execution import camunda7
 from flowplane_engine.core.execution.calls import Calls
+from flowplane_engine.core.execution.compensation import Compensations
 from flowplane_engine.core.execution.decisions import Decisions
 from flowplane_engine.core.execution.finishing import Finisher
 from flowplane_engine.core.execution.loops import Loops
@@ -27,13 +28,11 @@ from flowplane_engine.core.flow.savepoints import UNEXPECTED_FAILURE, contain, t
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.budgets import StepHeld
 from flowplane_engine.core.records.events import (
-    CompensationStarted,
     IncidentReason,
     JobCreated,
     Step,
     StepPostponed,
 )
-from flowplane_engine.core.state.undo.instances import plan_kept_order
 from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tasks.listeners import end_start_listeners, is_entered_from_within, reset_start, take_step
 from flowplane_engine.core.tasks.task_listeners import plan_creation
@@ -93,6 +92,7 @@ class Execution:
         self._bytes_of_earlier_commands = 0
         self._effort = 0.0
         self._calls = Calls(tokens)
+        self._compensations = Compensations(tokens)
         self._decisions = Decisions(tokens)
         self._planners: dict[Behavior, Callable[[ElementInstance, Element, Context], Action | None]] = {
             Behavior.PASS: self._plan_pass,
@@ -225,7 +225,7 @@ class Execution:
     def _begin(self, instance: ElementInstance) -> None:
         element = instance.element
         if instance.is_compensating:
-            self._compensate(instance)
+            self._compensations.begin_turn(instance)
             return
         if element.camunda7 is not None:
             self._begin_camunda7(instance, element.camunda7)
@@ -355,7 +355,7 @@ class Execution:
         if event.name.text:
             name = event.name.evaluate(context, "string")
         if event.type is EventType.COMPENSATION:
-            return lambda: self._reactivate(instance, _compensated_scopes(instance), name)
+            return self._compensations.plan(instance, name)
         if event.type is EventType.ERROR and self._catcher.find_catcher(instance, event.type, name) is None:
             raise CannotContinue(IncidentReason.UNCAUGHT_ERROR, f"Nothing catches the error {name!r}.")
         return lambda: self._throw(instance, event.type, name)
@@ -393,40 +393,7 @@ class Execution:
             if last is None:
                 self._finish_next(instance)
             elif last.is_compensating:
-                # Activities are compensated one after the other, in the reverse order of their completion.
+                # Activities that take turns are compensated in the reverse order of their completion.
                 self._tokens.steps.append((last, Step.BEGIN))
         else:
             self._loops.advance(instance)
-
-    # Compensation ---------------------------------------------------------------------------------------------------
-
-    def _reactivate(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
-        """Reactivate the completed activities of `scopes` in `instance`, with their variables, for compensation."""
-        for scope in scopes:
-            self._tokens.undo_log.entries.append(plan_kept_order(scope))
-            for kept in list(scope.kept.values()):
-                if activity_id in ("", kept.element.id):
-                    self._tokens.emit(CompensationStarted(kept.key, scope.key, instance.key))
-        self._tokens.steps.append((instance, Step.CONTINUE))
-
-    def _compensate(self, instance: ElementInstance) -> None:
-        if instance.child_count or instance.entered_children:
-            # This activity is being compensated already. The step came again because an operator terminated another
-            # activity that was still waiting for its compensation.
-            return
-        handler = instance.element.compensation_handler
-        if handler is not None:
-            self._tokens.enter(instance, handler)
-        else:
-            self._reactivate(instance, [instance], "")
-
-
-def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:
-    """Return the scopes that a compensation event covers: the one around its event subprocess, and its own."""
-    scope = instance.parent
-    assert scope is not None
-    if scope.element.behavior is Behavior.AD_HOC_FLOW:
-        return _compensated_scopes(scope)
-    if scope.element.event is None:
-        return [scope]
-    return [*_compensated_scopes(scope), scope]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.variables.output_collections import name_collection, plan_replacement
-from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.variables.scopes import ancestors_of, runs_handlers_together, scopes_of
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 
@@ -32,7 +32,8 @@ def distribute(
     """Yield which scope gets which variables. For `source`, see `VariablesSet`.
 
     A completed subprocess that is being compensated passes its variables on, since it could not keep them for the
-    instance. `differs` tells a result from a value that a worker or a called process has only sent back.
+    instance. By Camunda 7's rules, it does not.
+    `differs` tells a result from a value that a worker or a called process has only sent back.
     """
     for scope in scopes_of(instance):
         if patch == NO_VARIABLES:
@@ -52,7 +53,8 @@ def distribute(
             }
             if not local:
                 continue
-            kept = {name for name in local if not (scope.is_compensating and differs(present[name], new[name]))}
+            passes_on = scope.is_compensating and not any(map(runs_handlers_together, ancestors_of(instance)))
+            kept = {name for name in local if not (passes_on and differs(present[name], new[name]))}
             patch = join({name: value for name, value in new.items() if name not in kept})
             if collection and source not in (FROM_CLIENT, scope.key):
                 # An item may send back an older value, which lacks the results of the others.

@@ -33,11 +33,28 @@ def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
             return
         assert instance.parent is not None
         instance = instance.parent
+    if runs_handlers_together(instance):
+        yield from _scopes_around_handler(instance)
+        return
     # A handler runs within its completed activity and the throw event, but the model has it beside that activity.
     around = {scope.id for scope in list_scopes(instance.element)}
     for ancestor in ancestors_of(instance):
         if ancestor is not instance and (ancestor.element.id in around or ancestor.is_process_instance):
             yield ancestor
+
+
+def runs_handlers_together(instance: ElementInstance) -> bool:
+    """Return whether an activity's own handler is running by Camunda 7's rules (`core.execution.compensation`)."""
+    return instance.is_compensating and instance.last_child is not None and instance.last_child.position >= 0
+
+
+def _scopes_around_handler(compensated: ElementInstance) -> Iterator[ElementInstance]:
+    """Camunda 7 shows a handler all that the throwing event sees. Of its activity, only a loop's counters stay."""
+    is_in_handler = True
+    for ancestor in ancestors_of(compensated):
+        if not (is_in_handler and ancestor.is_compensating and ancestor.element.loop is None):
+            yield ancestor
+        is_in_handler = not ancestor.is_compensating
 
 
 def _has_handler(compensated: ElementInstance) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.reading.draft import FLOW_SUFFIX
@@ -15,6 +15,7 @@ _ANCESTORS: Final = """
 WITH RECURSIVE up (key, parent, step, completed_at) AS (SELECT key, parent, step, NULL FROM elements WHERE key = ?
     UNION SELECT e.key, e.parent, e.step, e.completed_at FROM up CROSS JOIN elements e ON e.key = up.parent)
 SELECT key, name, element_id, step, completed_at, parent FROM up CROSS JOIN steps ON id = step"""
+_IS_CAMUNDA7: Final = "SELECT definition IN camunda7_models FROM steps WHERE id = ?"
 
 
 def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
@@ -24,7 +25,10 @@ def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
     inner_step = 0
     inner_id = ""
     is_in_handler = False
-    for scope, name, element_id, step, completed_at, parent in database.execute(_ANCESTORS, (key,)).fetchall():
+    rows = database.execute(_ANCESTORS, (key,)).fetchall()
+    for scope, name, element_id, step, completed_at, parent in rows:
+        if completed_at and database.execute(_IS_CAMUNDA7, (step,)).fetchone()[0]:
+            return _name_camunda7_scopes(database, rows)
         # Above a compensated activity, the rows follow the compensation, so only the model tells the scopes.
         if completed_at and around is None and (inner := read_step_xml(database, inner_step)) is not None:
             around = {document.attribute(it, "id") for it in inner.iterancestors()}
@@ -38,4 +42,16 @@ def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
             continue
         if around is None or parent is None or element_id.removesuffix(FLOW_SUFFIX) in around:
             names[scope] = name
+    return names
+
+
+def _name_camunda7_scopes(database: sqlite3.Connection, rows: list[Any]) -> dict[int, str]:
+    """A compensation handler sees all that is around it, except for its own activity, unless that is a loop."""
+    names = {}
+    is_in_handler = True
+    for scope, name, _, step, completed_at, _ in rows:
+        activity = read_step_xml(database, step) if completed_at and is_in_handler else None
+        if activity is None or document.child(activity, "multiInstanceLoopCharacteristics") is not None:
+            names[scope] = name
+        is_in_handler = not completed_at
     return names

@@ -10,6 +10,7 @@ from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.languages.variable_types import attach_types
+from lxml import etree
 from tests.core.scenario import Scenario
 
 
@@ -51,8 +52,41 @@ def chain(*elements):
     return "".join(elements) + "".join(flow(*pair) for pair in pairwise(ids))
 
 
+def subprocess(element_id, *elements, settings=(), beside=""):
+    return node("subProcess", element_id, *settings, chain(node("startEvent", f"{element_id}Start"), *elements), beside)
+
+
+def repeat(is_sequential, *content):
+    """Return the marker of an activity that runs for each `item` of `items`."""
+    attributes = {"isSequential": str(is_sequential).lower(), "c_collection": "${items}", "c_elementVariable": "item"}
+    return tag("multiInstanceLoopCharacteristics", *content, **attributes)
+
+
+def compensate(activity_id="", *content):
+    reference = {"activityRef": activity_id} if activity_id else {}
+    return node("intermediateThrowEvent", "compensate", *content, tag("compensateEventDefinition", **reference))
+
+
+def undo_with(activity_id, handler):
+    """Return an activity as the compensation handler of another."""
+    event_id = f"{activity_id}Undone"
+    event = node("boundaryEvent", event_id, tag("compensateEventDefinition"), attachedToRef=activity_id)
+    association = tag("association", sourceRef=event_id, targetRef=re.search(' id="(.*?)"', handler)[1])
+    return event + handler.replace(" id=", ' isForCompensation="true" id=', 1) + association
+
+
+def _move_associations_last(xml):
+    """BPMN's schema wants them after all other elements of their scope."""
+    if b"<association" not in xml:
+        return xml
+    root = etree.fromstring(xml)
+    for association in root.findall(".//{*}association"):
+        association.getparent().append(association)
+    return etree.tostring(root)
+
+
 def model(*content, process_id="process", **attributes):
-    return tag(
+    xml = tag(
         "definitions",
         tag("error", id="error", errorCode="E1", c_errorMessage="Out of stock"),
         tag("escalation", id="escalation", escalationCode="LATE"),
@@ -62,7 +96,8 @@ def model(*content, process_id="process", **attributes):
         xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL",
         targetNamespace="tests",
         **{"xmlns:c": "http://camunda.org/schema/1.0/bpmn"},
-    ).encode()
+    )
+    return _move_associations_last(xml.encode())
 
 
 def line(*elements, beside="", **attributes):

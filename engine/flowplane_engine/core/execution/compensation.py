@@ -1,0 +1,118 @@
+"""Undoes completed activities. Each becomes active again inside the throwing event, and its handler runs inside it.
+
+In a Camunda 8 model, one handler runs at a time. In a Camunda 7 model, the event starts all of them together, and
+gives each a position, by which `core.variables.scopes` knows it. A compensation that an earlier release has begun
+there continues one at a time.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.records.events import CompensationStarted, Step
+from flowplane_engine.core.state.undo.instances import plan_kept_order
+from flowplane_engine.core.tables.instances import ELEMENT_BYTES
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.variable_json import split
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+
+_MAX_COUNTER_DIGITS: Final = 7
+
+
+class Compensations:
+    """The steps of compensation events, and of the activities that they undo."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+
+    def plan(self, event: ElementInstance, activity_id: str) -> Callable[[], None]:
+        """Return what compensates one activity, or all in the event's scope. Raises `StepHeld`."""
+        activities = [
+            activity
+            for scope in _list_covered_scopes(event)
+            for activity in scope.kept.values()
+            if activity_id in ("", activity.element.id)
+        ]
+        if event.element.camunda7 is None:
+            return lambda: self._start_in_turn(event, activities)
+        self._tokens.budgets.require_growth(event, ELEMENT_BYTES * _count_all_runs(activities))
+        return lambda: self._start_together(event, activities, is_named=bool(activity_id))
+
+    def begin_turn(self, activity: ElementInstance) -> None:
+        """Compensate an activity after those that completed later."""
+        if activity.child_count or activity.entered_children:
+            # This activity is being compensated already. The step comes again whenever one beside it ends.
+            return
+        handler = activity.element.compensation_handler
+        if handler is not None:
+            self._tokens.enter(activity, handler)
+        else:
+            self._start_in_turn(activity, list(activity.kept.values()))
+
+    def _start_in_turn(self, parent: ElementInstance, activities: list[ElementInstance]) -> None:
+        self._reactivate(parent, activities)
+        self._tokens.steps.append((parent, Step.CONTINUE))
+
+    def _start_together(self, event: ElementInstance, activities: list[ElementInstance], *, is_named: bool) -> None:
+        activities = [activity for activity in activities if _count_all_runs([activity])]
+        self._reactivate(event, activities)
+        if not activities:
+            self._tokens.steps.append((event, Step.CONTINUE))
+        for activity in reversed(activities):
+            self._start_handlers(activity, is_named=is_named)
+
+    def _start_handlers(self, activity: ElementInstance, *, is_named: bool = False) -> None:
+        """Start an activity's own handler, and then those inside it, the latest first."""
+        handler = activity.element.compensation_handler
+        inner = [kept for kept in activity.kept.values() if _count_all_runs([kept])]
+        if is_named and handler is not None and activity.element.loop is None:
+            # In Camunda 7, the name of such a subprocess stands only for its own handler.
+            inner = []
+        self._reactivate(activity, inner)
+        if handler is not None:
+            for position in range(_count_runs(activity)):
+                self._tokens.enter(activity, handler, position)
+        for kept in reversed(inner):
+            self._start_handlers(kept)
+
+    def _reactivate(self, parent: ElementInstance, activities: list[ElementInstance]) -> None:
+        scope = None
+        for activity in activities:
+            assert activity.parent is not None
+            if activity.parent is not scope:
+                scope = activity.parent
+                self._tokens.undo_log.entries.append(plan_kept_order(scope))
+            self._tokens.emit(CompensationStarted(activity.key, activity.parent.key, parent.key))
+
+
+def _count_runs(activity: ElementInstance) -> int:
+    """Return how often Camunda 7 runs an activity's own handler: once for each item that has completed."""
+    if activity.element.compensation_handler is None:
+        return 0
+    if activity.element.loop is None:
+        return 1
+    # A loop that has completed in a Camunda 8 model, before a migration, has no counter.
+    counter = bytes(split(activity.variables).get("nrOfCompletedInstances", b""))
+    if counter.isdigit() and len(counter) <= _MAX_COUNTER_DIGITS:
+        return int(counter)
+    return 1
+
+
+def _count_all_runs(activities: Iterable[ElementInstance]) -> int:
+    return sum(_count_runs(activity) + _count_all_runs(activity.kept.values()) for activity in activities)
+
+
+def _list_covered_scopes(instance: ElementInstance) -> list[ElementInstance]:
+    """Return the scopes that a compensation event covers: the one around its event subprocess, and its own."""
+    scope = instance.parent
+    assert scope is not None
+    if scope.element.behavior is Behavior.AD_HOC_FLOW:
+        return _list_covered_scopes(scope)
+    if scope.element.event is None:
+        return [scope]
+    return [*_list_covered_scopes(scope), scope]

@@ -1,0 +1,108 @@
+"""Compensation by the rules of Camunda 7.24.0. In the suite `servers`, it must pass these tests too."""
+
+import pytest
+from tests.core.camunda7.build import chain, compensate, line, node, parameters, repeat, subprocess, tag, undo_with
+from tests.node.camunda7.client import values
+
+
+def work(name, element_id, *content):
+    return node("serviceTask", element_id, *content, c_type="external", c_topic=name)
+
+
+def list_waits(api, instance):
+    return sorted(task["activityId"] for task in api.get("external-task", processInstanceId=instance))
+
+
+def read(tasks, variable):
+    return [task["variables"].get(variable, {}).get("value") for task in tasks]
+
+
+def run(api, name, *elements, beside="", **variables):
+    api.deploy(line(*elements, work(name, "after"), beside=beside, process_id=name))
+    return api.start(name, variables=values(**variables))
+
+
+@pytest.mark.parametrize("named", ["", "book"])
+@pytest.mark.parametrize("is_sequential", [False, True])
+@pytest.mark.parametrize("kind", ["task", "subProcess"])
+def test_a_handler_runs_for_each_item(api, name, kind, is_sequential, named):
+    start = node("startEvent", "inner") if kind == "subProcess" else ""
+    book = node(kind, "book", repeat(is_sequential), start)
+
+    run(api, name, book, compensate(named), beside=undo_with("book", work(name, "undo")), items=["a", "b", "c"])
+
+    tasks = api.fetch(name)
+    assert read(tasks, "nrOfInstances") == [3, 3, 3]
+    assert read(tasks, "item") == ["c" if is_sequential else None] * 3
+
+
+@pytest.mark.parametrize(("items", "expected"), [([], ["after"]), ([1, 2, 3], ["undo", "undo"])])
+def test_only_completed_items_are_compensated(api, name, items, expected):
+    book = node("task", "book", repeat(True, tag("completionCondition", "${nrOfCompletedInstances == 2}")))
+
+    instance = run(api, name, book, compensate(), beside=undo_with("book", work(name, "undo")), items=items)
+
+    assert list_waits(api, instance) == expected
+
+
+def test_handlers_wait_together_and_the_event_waits_for_all(api, name):
+    handlers = undo_with("a", work(name, "undoA")) + undo_with("b", work(name, "undoB"))
+    instance = run(api, name, node("task", "a"), node("task", "b"), compensate(), beside=handlers)
+    seen = []
+
+    for task in sorted(api.fetch(name), key=lambda task: task["activityId"]):
+        api.report(task, "complete")
+        seen.append(list_waits(api, instance))
+
+    assert seen == [["undoB"], ["after"]]
+
+
+@pytest.mark.parametrize(("named", "expected"), [("", ["undoBook", "undoTrip"]), ("trip", ["undoTrip"])])
+def test_a_subprocess_with_a_handler_and_handlers_inside(api, name, named, expected):
+    trip = subprocess("trip", node("task", "book"), beside=undo_with("book", work(name, "undoBook")))
+
+    instance = run(api, name, trip, compensate(named), beside=undo_with("trip", work(name, "undoTrip")))
+
+    assert list_waits(api, instance) == expected
+
+
+def test_a_variable_of_a_completed_subprocess_stays_in_it(api, name):
+    undo = undo_with("book", work(name, "undo"))
+    trip = subprocess("trip", node("task", "book"), beside=undo, settings=[parameters({"seat": "inner"})])
+    run(api, name, trip, compensate(), seat="outer")
+    tasks = api.fetch(name)
+
+    api.report(*tasks, "complete", variables=values(seat="changed", refund=5))
+
+    tasks += api.fetch(name)
+    assert (read(tasks, "seat"), read(tasks, "refund")) == (["inner", "outer"], [None, 5])
+
+
+def test_a_handler_sees_the_variables_of_the_throwing_event_but_not_of_its_activity(api, name):
+    book = node("task", "book", parameters({"seat": "7"}))
+
+    run(api, name, book, compensate("", parameters({"why": "late"})), beside=undo_with("book", work(name, "undo")))
+
+    tasks = api.fetch(name)
+    assert (read(tasks, "why"), read(tasks, "seat")) == (["late"], [None])
+
+
+def test_the_error_of_a_handler_is_caught_around_the_throwing_event(api, name):
+    trip = subprocess("trip", node("task", "book"), compensate(), beside=undo_with("book", work(name, "undo")))
+    caught = node("boundaryEvent", "caught", tag("errorEventDefinition"), attachedToRef="trip")
+    instance = run(api, name, trip, beside=chain(caught, work(name, "repair")))
+
+    api.report(*api.fetch(name), "bpmnError", errorCode="E1")
+
+    assert list_waits(api, instance) == ["repair"]
+
+
+def test_the_history_shows_a_handler_the_same_variables(ours, name):
+    book = node("task", "book", repeat(True))
+    event = compensate("", parameters({"why": "late"}))
+    instance = run(ours, name, book, event, beside=undo_with("book", node("userTask", "undo")), items=["a"])
+    (task,) = ours.ids("task", processInstanceId=instance)
+
+    found = ours.post(ours.url.replace("engine-rest", f"v2/user-tasks/{task}/variables/search"))
+
+    assert {variable["name"] for variable in found["items"]} == set(ours.get(f"task/{task}/variables"))
