@@ -46,7 +46,7 @@ JOB_SECONDS = 2
 _RESTED = (
     b.start(),
     b.catch("pause", _DEADLINE),
-    b.subprocess("limited", b.start("begin"), b.catch("rest", b.timer("PT1S")), _WORK),
+    b.subprocess("limited", b.start("begin"), b.catch("rest", b.timer("PT1S")), _WORK, _WITHDRAWAL),
     b.catch("first", _PAID),
     [b.boundary("deadline", "limited", b.timer(f"PT{1 + JOB_SECONDS}S")), b.end("late")],
 )
@@ -67,7 +67,7 @@ KINDS = {
     "worked": ((*_limit(_WORK), _WITHDRAWAL), ["complete"]),
     "urged": ((*_limit(_WORK, interrupting=False), _WITHDRAWAL), ["complete"]),
     "postponed": ((b.start(), b.catch("first", _PAID), _MANY_STEPS, *_race(_SENT)[1:]), ["paid", "sent"]),
-    "rested": (_RESTED, []),
+    "rested": (_RESTED, ["paid"]),
 }
 # A pause would hide the jobs of the other kinds, or stop their work at any step. A call would be paused with "wait".
 PAUSABLE = KINDS.keys() - {"worked", "urged", "postponed", "rested", "wait"}

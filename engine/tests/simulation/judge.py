@@ -63,6 +63,13 @@ def _find_lost_job(case, found):
         yield f"{case} got its job after the deadline, and no worker had time for it: {found.entered_at}"
 
 
+def _may_be_reply(found, command):
+    """Return whether a message was published within the time that a job got after its deadline."""
+    created_at = found.entered_at.get("work", 0)
+    is_late = created_at > max(found.deadlines) - TIE_SECONDS
+    return is_late and created_at - 1 < command.at < created_at + JOB_SECONDS + TIE_SECONDS
+
+
 def _compare_sharing(run, case, found, expected):
     """No order says which of several instances gets a message, but as many must get one as on one partition."""
     commands = [command for command in run.commands if command.case == case]
@@ -85,6 +92,8 @@ def _compare_path(run, case, found, expected):
     if run.lost_cell in map(run.layout.find_cell, needed):
         # The instance may wait forever, but it must not go another way.
         path = path[: len(found.path)]
+    if commands[0].kind == "rested" and _may_be_reply(found, commands[-1]):
+        return
     if found.path != path and not _has_tie(run, commands, expected.deadlines):
         sent = ", ".join(f"{it.action} ({it.seconds} s) at {it.at:.3f}" for it in commands)
         yield (
@@ -107,6 +116,11 @@ def _has_tie(run, commands, deadlines):
         return True
     if any(0 < expiry - start < CLOCK_TOLERANCE_MS / 1000 + TIE_SECONDS for expiry, start in product(expiries, starts)):
         return True
+    if commands[0].kind == "rested":
+        # A timer that fires less than a second late moves the next timer by as much.
+        delays = (time - deadline for time, deadline in product(times + expiries, deadlines[1:]))
+        if any(0 < delay < PUNCTUAL_MS / 1000 + TIE_SECONDS for delay in delays):
+            return True
     if commands[0].kind == "postponed":
         # A postponed step that runs within a second counts as the instance's own work, so the next wait begins later.
         # Its deadline also moves by such a delay of the first message.

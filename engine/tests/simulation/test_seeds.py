@@ -23,7 +23,7 @@ def test_a_seed_repeats_every_record_at_the_same_time():
     [
         ("waits.turns.Turns._find_unheard", "gateway", "took another path"),
         ("limits.share_division._count_reserves", "wait", "jobs waiting"),
-        ("waits.turns.find_extension", "rested", "no worker had time"),
+        ("waits.late_jobs._limits", "rested", "no worker had time"),
     ],
     ids=["timers do not wait", "cells keep no share", "late jobs get no time"],
 )

@@ -105,7 +105,9 @@ class Jobs:
             listeners = job.owner.element.listeners
             if listeners and ListenerEvent.COMPLETING in listeners and key in self._state.user_tasks:
                 listening = Listening(ListenerEvent.COMPLETING, action=action or "complete", variables=variables)
-                return begin_change(self._tokens, job, listening)
+                change = begin_change(self._tokens, job, listening)
+                self._turns.follow_late_work(job)
+                return change
             self._tokens.emit(WaitEnded(key))
             self._tokens.complete(job.owner, variables)
             if may_be_late:
@@ -121,6 +123,8 @@ class Jobs:
             complete_task_listener(self._tokens, job, variables, result)
         else:
             self._ad_hoc.complete_job(job, variables, result)
+        if job.owner.rare_fields:
+            self._turns.follow_late_work(job)
         return None
 
     def _hold_result(self, job: Job, variables: bytes, local_variables: bytes) -> bool:
@@ -172,6 +176,7 @@ class Jobs:
         if self._turns.may_be_behind():
             self._late.check_error(job)
         check_room(self._tokens, job.owner, variables)
+        self._turns.follow_late_work(job)
         cause = ThrownError(code[:MAX_CAUSE_LENGTH], message[:MAX_CAUSE_LENGTH])
         catcher = self._catcher.find_catcher(job.owner, EventType.ERROR, code)
         if job.owner.element.camunda7 or (catcher and catcher[1].camunda7):

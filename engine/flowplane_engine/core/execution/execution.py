@@ -155,6 +155,7 @@ class Execution:
             if not tokens.new_subscriptions and not tokens.released_keys:
                 if tokens.moments:
                     tokens.moments.end(tokens.events[first_event:])
+                    first_event = len(tokens.events)
                 if self._state.holds:
                     if self._turns.woken and checks < CHECKS_AT_ONCE and done < MAX_STEPS // 2:
                         checks += 1

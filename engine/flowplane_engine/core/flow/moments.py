@@ -7,18 +7,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.flow.race_facts import find_race_facts
-from flowplane_engine.core.records.events import BranchEnded, JobCreated, JobDelayed, Moment, TimerRepeated
+from flowplane_engine.core.flow.race_facts import find_race_facts, leads_to_itself
+from flowplane_engine.core.records.events import BranchEnded, Delay, JobCreated, Moment, TimerRepeated, WorkDelayed
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import Timer
-from flowplane_engine.languages.bpmn.graph import TimerKind
+from flowplane_engine.languages.bpmn.graph import Element, TimerKind
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from flowplane_engine.core.records.events import Event
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
 
 # A shorter delay cannot be told from a difference between two clocks.
 PUNCTUAL_MS: Final = 1000
@@ -32,8 +32,8 @@ class Moments(dict[int, Moment]):
     def __init__(self, state: State, emit: Callable[[Event], None]) -> None:
         self._state = state
         self._emit = emit
-        # The timers that count from the past, each with its delay.
-        self._backdated: list[tuple[Timer, int]] = []
+        # The waits that begin in the past, each with the delay of its tree's timers.
+        self._backdated: list[tuple[Wait, int]] = []
 
     def find_time(self, instance: ElementInstance) -> int:
         """Return the time at which an instance moves."""
@@ -58,50 +58,69 @@ class Moments(dict[int, Moment]):
             return state.now
         return moment.time if self.catches_up(owner, moment.time) else state.now
 
-    def note_timer(self, timer: Timer) -> None:
-        """Remember a new timer if it counts from the past, so that `end` can give it its full time after all."""
-        delay = self._state.now - self.find_timer_start(timer.owner)
-        event = timer.element.event
-        assert event is not None
-        is_relative = event.timer_kind is TimerKind.DURATION or timer.interval.startswith("P")
-        if delay and is_relative:
-            self._backdated.append((timer, delay))
+    def note_wait(self, wait: Wait) -> None:
+        """Remember a new timer or subscription that begins in the past, because `end` may count it as late work."""
+        moment = self.get(wait.owner.root.key)
+        if moment is None or not self.is_late(moment.time):
+            return
+        self._backdated.append((wait, self._state.now - self.find_timer_start(wait.owner)))
+        if moment.worked_since and not isinstance(wait, Timer):
+            # A reply that is buffered already arrives before `end`.
+            self._note_delay(wait.owner)
 
     def end(self, events: Sequence[Event]) -> None:
         """End all moments, once the steps that have emitted these events are done.
 
-        A timer beside a new job gets its full time: it may limit the wait for the reply to what that job sends.
+        A timer beside or after a late job gets its full time: it may limit the wait for the reply to that job.
         """
         state = self._state
         if self._backdated or any(self.is_late(moment.time) for moment in self.values()):
             created = (state.waits.get(event.key) for event in events if type(event) is JobCreated)
-            jobs = {job.key: job.owner for job in created if job is not None}
-            working = {owner.root.key for owner in jobs.values()}
-            for timer, delay in self._backdated:
-                if timer.key in state.waits and (timer.owner.root.key in working or self._would_spin(timer, delay)):
-                    self._emit(TimerRepeated(timer.key, timer.due + delay, timer.repetitions))
+            owners = [job.owner for job in created if job is not None]
+            working = {owner.root.key for owner in owners}
+            working.update(key for key, moment in self.items() if moment.worked_since)
+            for wait, delay in self._backdated:
+                if wait.key not in state.waits:
+                    continue
+                is_working = wait.owner.root.key in working
+                if isinstance(wait, Timer):
+                    if not (delay and is_relative(wait) and (is_working or self._would_spin(wait, delay))):
+                        continue
+                    self._emit(TimerRepeated(wait.key, wait.due + delay, wait.repetitions))
+                if is_working:
+                    owners.append(wait.owner)
             self._backdated.clear()
-            for owner in jobs.values():
-                time = self.find_time(owner)
-                if state.format >= OUTAGES_FORMAT and self.is_late(time) and self.catches_up(owner, time):
-                    self._emit(JobDelayed(owner.key, time, state.now))
+            for owner in owners:
+                self._note_delay(owner)
         self.clear()
+
+    def _note_delay(self, owner: ElementInstance) -> None:
+        state = self._state
+        moment = self.get(owner.root.key)
+        if moment is None or state.format < OUTAGES_FORMAT:
+            return
+        delay = Delay(moment.time, state.now, moment.worked_since or state.now)
+        if delay != owner.work_delay and self.is_late(moment.time) and self.catches_up(owner, moment.time):
+            self._emit(WorkDelayed(owner.key, delay))
 
     def find_cycle_time(self, timer: Timer) -> int:
         """Return the time after which a cycle repeats. A short one makes up for the repetitions that it has missed."""
-        if 0 < timer.repetitions <= _MAX_MISSED_ROUNDS:
+        moment = self.get(timer.owner.root.key)
+        if 0 < timer.repetitions <= _MAX_MISSED_ROUNDS and not (moment and moment.worked_since):
             return self.find_timer_start(timer.owner)
         return self._state.now
 
     def forget_after(self, last_key: int) -> None:
-        """Forget the trees and timers with later keys, which were rolled back."""
-        self._backdated = [(timer, delay) for timer, delay in self._backdated if timer.key <= last_key]
+        """Forget the trees and waits with later keys, which were rolled back."""
+        self._backdated = [(wait, delay) for wait, delay in self._backdated if wait.key <= last_key]
         for key in [key for key in self if key > last_key]:
             del self[key]
 
     def _would_spin(self, timer: Timer, delay: int) -> bool:
         moment = self.get(timer.owner.root.key)
-        return moment is not None and moment.is_of_timer and 0 < _MAX_MISSED_ROUNDS * (timer.due - moment.time) < delay
+        if moment is None or not moment.is_of_timer:
+            return False
+        return 0 < _MAX_MISSED_ROUNDS * (timer.due - moment.time) < delay and _is_in_loop(timer.owner)
 
     def end_branch(self, instance: ElementInstance) -> None:
         """Note that a join or scope has got one of its tokens. A late one must not backdate its end."""
@@ -114,4 +133,25 @@ class Moments(dict[int, Moment]):
         """Let a join or scope end no earlier than its last branch."""
         if instance.branch_ended_at > self.find_time(instance) and (moment := self.get(instance.root.key)):
             time = min(instance.branch_ended_at, self._state.now)
-            self[instance.root.key] = Moment(time, backdates_timers=moment.backdates_timers)
+            self[instance.root.key] = Moment(
+                time, backdates_timers=moment.backdates_timers, worked_since=moment.worked_since
+            )
+
+
+def is_relative(timer: Timer) -> bool:
+    """Return whether a timer counts from its beginning, and not by the calendar."""
+    event = timer.element.event
+    assert event is not None
+    return event.timer_kind is TimerKind.DURATION or timer.interval.startswith("P")
+
+
+def _is_in_loop(instance: ElementInstance | None) -> bool:
+    """Return whether an instance or one around it can repeat, also by a process that calls itself."""
+    inner: set[Element] = set()
+    while instance is not None:
+        element = instance.element
+        if element in inner or element.loop is not None or leads_to_itself(element):
+            return True
+        inner.add(element)
+        instance = instance.parent
+    return False

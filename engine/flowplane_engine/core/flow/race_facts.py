@@ -41,6 +41,18 @@ def find_race_facts(process: Process) -> RaceFacts:
     return facts
 
 
+def leads_to_itself(element: Element) -> bool:
+    """Return whether sequence flows can bring a token back to an element."""
+    reached: set[Element] = set()
+    pending = [element]
+    while pending and element not in reached:
+        source = pending.pop()
+        targets = {flow.target for it in (source, *source.catches) for flow in it.outgoing} - reached
+        reached |= targets
+        pending += targets
+    return element in reached
+
+
 def _listens(element: Element) -> bool:
     return element.call is not None or any(it.event and it.event.type in _PUBLISHED for it in element.catches)
 

@@ -84,11 +84,6 @@ class Chains:
             self.current = count
             self._resumed = instance
 
-    def count_steps(self, instance: ElementInstance, due: int) -> int:
-        """Return how many steps a tree has done in the chain that a due item would continue."""
-        count = self._counts.get(instance.root.key)
-        return count.own_steps if count is not None and due <= count.until else 0
-
     def put_off(self, instance: ElementInstance, due: int) -> None:
         """Note that an instance continues the chain at this time."""
         self._count()

@@ -52,7 +52,7 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.listening = instance.listening
     row.types = instance.types or None
     row.branch_ended_at = instance.branch_ended_at
-    row.job_delay = instance.job_delay
+    row.work_delay = instance.work_delay
     row.former = instance.former
     row.noted_changes = instance.noted_changes
     row.suspension = instance.suspension
@@ -165,8 +165,8 @@ def build_instances(
             instance.noted_changes = row.noted_changes
         if row.former:
             instance.former = row.former
-        if row.job_delay:
-            instance.job_delay = row.job_delay
+        if row.work_delay:
+            instance.work_delay = row.work_delay
         if row.branch_ended_at or row.suspension or row.resumed_at:
             instance.branch_ended_at = row.branch_ended_at
             instance.suspension = row.suspension

@@ -28,6 +28,7 @@ class Moment(msgspec.Struct, array_like=True, gc=False):
         message_key, signal_number: those of the cause. They order what was published within one millisecond.
         served: the `name` and `listens_since` of the subscription that a signal has ended.
         backdates_timers: new timers count from `time`. That is not wanted if a person has caused the delay.
+        worked_since: as in `Delay`, if the steps follow late work.
     """
 
     time: int
@@ -36,13 +37,30 @@ class Moment(msgspec.Struct, array_like=True, gc=False):
     served: tuple[str, int] | None = None
     is_of_timer: bool = False
     backdates_timers: bool = True
+    worked_since: int = 0
+
+
+class Delay(msgspec.Struct, array_like=True, gc=False, frozen=True):
+    """A job, or a wait beside or after it, has begun at `began_at` instead of at `time` (`core.waits.late_jobs`).
+
+    Attributes:
+        worked_since: when the first late job on its way was created.
+    """
+
+    time: int
+    began_at: int
+    worked_since: int
 
 
 class TimerHeld(Event, tag=85):
-    """A due timer waits, because something that competes with it may have happened earlier."""
+    """A due timer waits, because something that competes with it may have happened earlier.
+
+    If that is late work, the timer waits for it `until` a time, and `due` is when the work should have begun.
+    """
 
     key: int
     due: int
+    until: int = 0
 
 
 class ArrivalHeld(Event, tag=86):
@@ -90,12 +108,11 @@ class SignalsDropped(Event, tag=92):
     count: int
 
 
-class JobDelayed(Event, tag=109):
-    """An element instance has got its job at `created_at`, instead of at `time` (`core.waits.late_jobs`)."""
+class WorkDelayed(Event, tag=109):
+    """An element instance has begun its waits late."""
 
     key: int
-    time: int
-    created_at: int
+    delay: Delay
 
 
 class BranchEnded(Event, tag=93):

@@ -51,7 +51,7 @@ class OrderAppliers:
             e.MessageRestored: self._restore_message,
             e.SignalKept: lambda event: state.kept_signals.add(event.signal),
             e.SignalsDropped: lambda event: state.kept_signals.drop(event.count),
-            e.JobDelayed: self._delay_job,
+            e.WorkDelayed: self._delay_work,
             e.BranchEnded: self._end_branch,
             e.StepDelayed: self._hold_step,
             e.MessageLent: lambda event: state.loans.setdefault(event.partition, Loans()).add(event.topic, event.loan),
@@ -92,7 +92,7 @@ class OrderAppliers:
         timer = self._state.waits[event.key]
         assert isinstance(timer, Timer)
         timer.is_held = True
-        self._state.holds[event.key] = Hold(event.due)
+        self._state.holds[event.key] = Hold(event.due, until=event.until)
 
     def _end_hold(self, event: e.HoldEnded) -> None:
         del self._state.holds[event.key]
@@ -119,8 +119,8 @@ class OrderAppliers:
         message.received_by = event.received_by
         self._state.restore_message(message)
 
-    def _delay_job(self, event: e.JobDelayed) -> None:
-        self._state.instances[event.key].job_delay = event.time, event.created_at
+    def _delay_work(self, event: e.WorkDelayed) -> None:
+        self._state.instances[event.key].work_delay = event.delay
 
     def _end_branch(self, event: e.BranchEnded) -> None:
         self._state.instances[event.key].branch_ended_at = event.time

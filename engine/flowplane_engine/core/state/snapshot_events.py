@@ -39,6 +39,8 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
     yield from (e.AttachmentBegun(row) for row in rows.unpack(tables.attachments, rows.ATTACHMENTS) if row.id)
     for wait in rows.unpack(tables.waits, rows.WAITS):
         yield from _list_wait_events(wait)
+        if (hold := tables.holds.get(wait.key)) is not None and hold.until:
+            yield e.TimerHeld(wait.key, hold.due, hold.until)
     for message in rows.unpack(tables.messages, rows.MESSAGES):
         yield e.MessagePublished(
             message.key,

@@ -36,13 +36,17 @@ def find_turn(arrival: Arrival) -> Turn:
 
 
 class Hold(msgspec.Struct, array_like=True, gc=False):
-    """A timer or `step` with its `due` time, or a subscription with its owner and its arrivals in their order."""
+    """A timer or `step` with its `due` time, or a subscription with its owner and its arrivals in their order.
+
+    For `until`, see `TimerHeld`.
+    """
 
     due: int = 0
     owner_key: int = 0
     arrivals: list[Arrival] = []
     is_released: bool = False
     step: StepDelayed | None = None
+    until: int = 0
 
     @property
     def time(self) -> int:

@@ -6,6 +6,7 @@ from collections import OrderedDict
 from sys import intern
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from flowplane_engine.core.records.events import Delay
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.holds import Suspension
@@ -48,7 +49,7 @@ class ElementInstance:
         is_compensating: a completed activity that is active again, to be undone.
         noted_changes: see `ChangeNoted`.
         branch_ended_at: of a join or scope, when the last of its tokens so far has ended (`core.flow.moments`).
-        job_delay: the two times of `JobDelayed`.
+        work_delay: how late its job, or its wait beside or after a job, has begun.
         former: the `former_id` and `job_key` of `FormerIdSet`.
         correlation_key: of the message that started this process instance.
         traceparent: of a process instance; see `core.flow.tracing`.
@@ -83,7 +84,7 @@ class ElementInstance:
     listening = RareField[Listening | None](None)
     kept = RareField(NO_INSTANCES)
     branch_ended_at = RareField(0)
-    job_delay = RareField[tuple[int, int] | None](None)
+    work_delay = RareField[Delay | None](None)
     suspension = RareField[Suspension | None](None)
     former = RareField[tuple[str, int] | None](None)
     resumed_at = RareField(0)

@@ -18,6 +18,7 @@ from flowplane_engine.core.records.attachment_rows import Attachment, Attachment
 from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.events import (
     BacklogPostponed,
+    Delay,
     IncidentReason,
     RequestDeferred,
     SignalPostponed,
@@ -95,7 +96,7 @@ class InstanceRow(_Row):
     noted_changes: dict[str, bool] | None = None
     suspension: Suspension | None = None
     resumed_at: int = 0
-    job_delay: tuple[int, int] | None = None
+    work_delay: Delay | None = None
     former: tuple[str, int] | None = None
 
 

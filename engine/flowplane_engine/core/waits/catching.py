@@ -141,8 +141,8 @@ class EventCatcher:
             key = self._state.next_key()
             self._tokens.emit(wait(key, owner.key))
             opened = self._state.waits[key]
-            if moments and isinstance(opened, Timer):
-                moments.note_timer(opened)
+            if moments:
+                moments.note_wait(opened)
             if isinstance(opened, MessageSubscription):
                 self._tokens.new_subscriptions.append(opened)
                 self._tokens.written_bytes += len(opened.name) + len(opened.correlation_key)

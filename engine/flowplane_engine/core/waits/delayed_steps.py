@@ -12,6 +12,7 @@ from flowplane_engine.core.records.events import Moment, Step, StepDelayed, Step
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tables.topics import discard
+from flowplane_engine.core.waits.late_jobs import find_work_moment
 from flowplane_engine.core.waits.pauses import find_firing_time, stands_still
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
@@ -52,7 +53,8 @@ class DelayedSteps:
     def hold_end(self, instance: ElementInstance, results: bytes | None) -> int:
         """Postpone an instance's last step until its turn, and return that step's key."""
         key = self._state.next_key()
-        moment = self._tokens.moments.get(instance.root.key) or Moment(self._state.now)
+        moment = self._tokens.moments.get(instance.root.key)
+        moment = moment or find_work_moment(self._state, instance, self._state.now) or Moment(self._state.now)
         self._tokens.written_bytes += len(results or b"")
         self._tokens.emit(StepPostponed(key, instance.key, Step.FINISH, 0))
         self._hold(StepDelayed(key, instance.root.key, moment, results))

@@ -1,69 +1,84 @@
-"""Extends a deadline that has passed before any worker could get the jobs that it would end (ADR 54).
+"""Gives a job the time that was left of a deadline, if that has passed before any worker could get the job (ADR 54).
 
-This is decided at the deadline's turn, when the tree has caught up on all earlier events.
+The deadline keeps its turn and is held, so whatever has missed it stays behind it. Only the late work lags: its
+results, timers and replies take the turns that they would have had if the job had been created in time.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.core.tables.instances import Job, Timer
-from flowplane_engine.core.waits.rivals import Receiver, is_disruptive
+from flowplane_engine.core.flow.moments import is_relative
+from flowplane_engine.core.records.events import Moment
+from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.core.waits.pauses import find_firing_time
+from flowplane_engine.core.waits.rivals import competes_with_end, list_neighbours, surrounds
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.records.events import Delay
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.languages.bpmn.graph import Element
 
-# Each late timer looks at its parallel branches, which takes quadratic time.
-_MAX_BRANCHES: Final = 1000
+# A held deadline also holds the events behind it, such as a cancellation, and makes partitions keep expired messages.
+MAX_EXTENSION_MS: Final = 3_600_000
 
 
-def find_extension(state: State, timer: Timer) -> int:
-    """Return the delay of the jobs that a timer would end, or 0 if anything else would win by a later deadline."""
-    scope = _find_limited_scope(timer)
-    extension = 0
-    other_times: list[int] = []
-    for instance in scope.walk() if scope is not None else ():
-        waits = instance.waits
-        # An event that is still held at the deadline's turn has missed it.
-        if any(isinstance(it, Receiver) and it.element.is_interrupting and it.key in state.holds for it in waits):
-            return 0
-        if instance.child_count or not waits or _is_parallel_deadline(instance):
+class Extension(NamedTuple):
+    """A timer gives the wait with `wait_key`, which should have begun at `since`, time `until` then."""
+
+    until: int = 0
+    since: int = 0
+    wait_key: int = 0
+
+
+def find_extension(state: State, timer: Timer, time: int) -> Extension:
+    """Return an extension that still holds up a timer whose turn is at a time, or else the one that has ended last."""
+    last = Extension()
+    for instance in list_neighbours(timer.owner, is_complete=True):
+        if instance.work_delay is None or not instance.waits or not _limits(timer, instance):
             continue
-        time, created_at = instance.job_delay or (0, 0)
-        if all(isinstance(wait, Timer) for wait in waits):
-            other_times += (wait.due for wait in waits)
-        elif time < timer.due <= created_at <= state.now and any(isinstance(wait, Job) for wait in waits):
-            extension = max(extension, created_at - time)
-        else:
-            return 0
-    return extension if all(time > timer.due + extension for time in other_times) else 0
+        delay = _find_delay(state, instance)
+        if delay is None:
+            continue
+        until = min(delay.began_at + time - delay.time, delay.worked_since + MAX_EXTENSION_MS)
+        last = max(last, Extension(until, delay.time, instance.waits[-1].key))
+        if until > state.now:
+            break
+    return last
 
 
-def _find_limited_scope(timer: Timer) -> ElementInstance | None:
-    owner = timer.owner
-    if owner.child_count:
-        return owner if timer.element.is_interrupting or _ends_others_at_once(timer) else None
-    if owner.parent is not None and 1 < owner.parent.child_count <= _MAX_BRANCHES and _is_parallel_deadline(owner):
-        return owner.parent
+def find_work_moment(state: State, instance: ElementInstance, time: int) -> Moment | None:
+    """Return when late work would have got a result or event that it gets at a time. Any other work gives None."""
+    delay = _find_delay(state, instance)
+    if delay is None:
+        return None
+    # What was published before the first late job existed cannot be a reply to it, and keeps its time.
+    if delay.worked_since <= time < delay.worked_since + MAX_EXTENSION_MS:
+        time = delay.time + max(time - delay.began_at, 0)
+    return Moment(time, worked_since=delay.worked_since)
+
+
+def find_timer_time(state: State, timer: Timer) -> int:
+    """Return the time of a timer's turn, or 0 if it waits for a person."""
+    time = find_firing_time(state, timer)
+    delay = timer.owner.work_delay
+    if delay is None or time <= delay.began_at or not is_relative(timer):
+        return time
+    moment = find_work_moment(state, timer.owner, time)
+    return time if moment is None else moment.time
+
+
+def _find_delay(state: State, instance: ElementInstance) -> Delay | None:
+    """Work lags only while a timer limits it that was overdue at its beginning. Otherwise it runs in the present."""
+    delay = instance.work_delay
+    if delay is None:
+        return None
+    for neighbour in list_neighbours(instance):
+        for timer in (wait for wait in neighbour.waits if isinstance(wait, Timer)):
+            if delay.time < find_firing_time(state, timer) <= delay.began_at and _limits(timer, instance):
+                return delay
     return None
 
 
-def _is_parallel_deadline(instance: ElementInstance) -> bool:
-    return all(isinstance(wait, Timer) and _ends_others_at_once(wait) for wait in instance.waits)
-
-
-def _ends_others_at_once(timer: Timer) -> bool:
-    """A later wait in the timer's own branch must begin in time, or it could miss its event."""
-    if not is_disruptive(timer):
-        return False
-    seen: set[Element] = set()
-    pending = [timer.element]
-    while pending:
-        for target in {flow.target for flow in pending.pop().outgoing} - seen:
-            if target.catches or target.call or target.start or target.body:
-                return False
-            seen.add(target)
-            pending.append(target)
-    return True
+def _limits(timer: Timer, instance: ElementInstance) -> bool:
+    return surrounds(timer.owner, instance) or competes_with_end(timer, instance)

@@ -176,6 +176,8 @@ class MessageBroker:
         """Trigger a subscription's event, and return a list with its process instance's key."""
         instance_key = subscription.owner.process_instance.key
         before = len(self._tokens.events)
+        if subscription.owner.rare_fields:
+            self._turns.follow_late_work(subscription)
         self._catcher.receive(subscription, variables)
         self._note_receipt(MessageReceipt(message_key, subscription.key), before)
         return [instance_key]

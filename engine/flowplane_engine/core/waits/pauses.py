@@ -8,7 +8,6 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.records.events import TimerRepeated
 from flowplane_engine.core.records.requests import Pause
 from flowplane_engine.core.tables.instances import Timer
 
@@ -19,8 +18,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import Wait
 
 _MAX_ENDED: Final = 200
-# A pause must stop an endless loop, whose time may stand still while it is late.
-_MAX_LATE_STEPS: Final = 20_000
 
 
 def record_pauses(before: Controls, paused: tuple[str, ...], now: int) -> tuple[Pause, ...]:
@@ -55,21 +52,9 @@ def stands_still(tokens: Tokens, wait: Wait) -> bool:
     if find_firing_time(state, wait):
         return False
     hold = state.holds.get(wait.key)
-    if hold is None or hold.step is None or _is_long_run(tokens, wait):
+    if hold is None or hold.step is None:
         return True
     return not (tokens.moments.is_late(hold.due) and _skip_pauses(state, wait, hold.due))
-
-
-def stop_late_loop(tokens: Tokens, timer: Timer) -> bool:
-    """Move a late timer into its process's pause if it continues a long run of steps, and return whether it does."""
-    if not (tokens.state.is_held(timer.owner) and tokens.moments.is_late(timer.due) and _is_long_run(tokens, timer)):
-        return False
-    tokens.emit(TimerRepeated(timer.key, tokens.state.now, timer.repetitions))
-    return True
-
-
-def _is_long_run(tokens: Tokens, wait: Wait) -> bool:
-    return tokens.chains.count_steps(wait.owner, wait.due) > _MAX_LATE_STEPS
 
 
 def _skip_pauses(state: State, wait: Wait, time: int) -> int:

@@ -28,7 +28,7 @@ def list_rivals(wait: Rival, *, with_all_branches: bool = False) -> list[Rival]:
     """
     is_timer = type(wait) is Timer
     inner = wait.owner
-    nested = list(_list_waits(inner, is_complete=is_timer))
+    nested = _list_waits(inner, is_complete=is_timer)
     parallel: list[Rival] = []
     while (scope := inner.parent) is not None:
         nested += [other for other in scope.waits if isinstance(other, Rival)]
@@ -72,17 +72,18 @@ def competes_with_end(wait: Rival, instance: ElementInstance) -> bool:
     """
     if wait.owner is instance or is_disruptive(wait):
         return True
-    if _surrounds(wait.owner, instance):
+    if surrounds(wait.owner, instance):
         return _ends_owner(wait)
     return _can_disrupt(instance.element, instance)
 
 
 def interrupts(wait: Rival, instance: ElementInstance) -> bool:
     """Return whether a wait's event ends an instance at once."""
-    return wait.element.is_interrupting and _surrounds(wait.owner, instance)
+    return wait.element.is_interrupting and surrounds(wait.owner, instance)
 
 
-def _surrounds(scope: ElementInstance, instance: ElementInstance | None) -> bool:
+def surrounds(scope: ElementInstance, instance: ElementInstance | None) -> bool:
+    """Return whether an instance is a scope, or lies within it."""
     while instance is not None and instance is not scope:
         instance = instance.parent
     return instance is not None
@@ -127,13 +128,27 @@ def _find_last_joins(wait: Rival) -> set[tuple[int, int]]:
     }
 
 
-def _list_waits(top: ElementInstance, *, is_complete: bool) -> Iterator[Rival]:
+def list_neighbours(instance: ElementInstance, *, is_complete: bool = False) -> Iterator[ElementInstance]:
+    """Yield an instance, and those in, around and beside it. `is_complete` takes all of those in it."""
+    yield from _walk(instance, is_complete=is_complete)
+    inner = instance
+    while (scope := inner.parent) is not None:
+        yield scope
+        for sibling in _sample_children(scope):
+            if sibling is not inner:
+                yield from _walk(sibling, is_complete=False)
+        inner = scope
+
+
+def _list_waits(top: ElementInstance, *, is_complete: bool) -> list[Rival]:
+    return [wait for it in _walk(top, is_complete=is_complete) for wait in it.waits if isinstance(wait, Rival)]
+
+
+def _walk(top: ElementInstance, *, is_complete: bool) -> Iterator[ElementInstance]:
     pending = [top]
     while pending:
         instance = pending.pop()
-        for wait in instance.waits:
-            if isinstance(wait, Rival):
-                yield wait
+        yield instance
         if instance.child_count:
             pending += instance.children if is_complete else _sample_children(instance)
 

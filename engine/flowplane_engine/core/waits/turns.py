@@ -7,6 +7,7 @@ a rival, however long that takes. A message waits like that only for the partiti
 from __future__ import annotations
 
 from collections import OrderedDict, defaultdict
+from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.race_facts import find_race_facts
@@ -19,7 +20,6 @@ from flowplane_engine.core.records.events import (
     HoldReleased,
     Moment,
     TimerHeld,
-    TimerRepeated,
 )
 from flowplane_engine.core.records.requests import DeliverMessage, DeliverSignal
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -29,9 +29,9 @@ from flowplane_engine.core.tables.instances import MessageSubscription, Postpone
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
-from flowplane_engine.core.waits.late_jobs import find_extension
+from flowplane_engine.core.waits.late_jobs import find_extension, find_timer_time, find_work_moment
 from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
-from flowplane_engine.core.waits.pauses import find_firing_time, stop_late_loop
+from flowplane_engine.core.waits.pauses import find_firing_time
 from flowplane_engine.core.waits.progress import Progress
 from flowplane_engine.core.waits.rivals import (
     Receiver,
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import TellProgress
-    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
 
 _RETRY_MS: Final = 1000
 _CATCH_UP_MS: Final = 60_000
@@ -80,6 +80,8 @@ class Turns:
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
         self._retry_at = 0
+        # A heap of the times at which extensions end, with their timers' keys.
+        self._extended: list[tuple[int, int]] = []
         self._catching_up_since: dict[int, int] = {}
         self._untimed_change_at = self._state.untimed_change_at
         self._controls = self._state.controls
@@ -106,28 +108,43 @@ class Turns:
         """Return whether a due timer fires now. It is held otherwise."""
         state = self._state
         root = timer.owner.root
-        if state.paused and stop_late_loop(self._tokens, timer):
-            self.dismiss(timer.key)
-            return False
         is_behind = timer.is_held or timer.due < root.resumed_at
         if root.key in state.processes or not (is_behind or find_race_facts(root.element.process).listens):
             return True
         turn = self._find_timer_turn(timer)
-        if (state.outboxes or state.holds) and self._must_wait(timer, turn):
-            if not timer.is_held:
-                self._tokens.emit(TimerHeld(timer.key, timer.due))
-            return False
-        is_late = self._tokens.moments.is_late(timer.due) and not self._is_released(timer)
-        if is_late and (extension := find_extension(state, timer)):
-            self._tokens.emit(TimerRepeated(timer.key, timer.due + extension, timer.repetitions))
-            self.dismiss(timer.key)
+        if (state.outboxes or state.holds or is_behind) and self._hold_timer(timer, turn):
             return False
         backdates_timers = turn[0] > state.untimed_change_at and not self._is_released(timer)
-        self._tokens.moments[root.key] = Moment(turn[0], is_of_timer=True, backdates_timers=backdates_timers)
+        moment = Moment(turn[0], is_of_timer=True, backdates_timers=backdates_timers)
+        if turn[0] < timer.due:
+            moment.worked_since = self._find_worked_since(timer.owner)
+        self._tokens.moments[root.key] = moment
+        return True
+
+    def _hold_timer(self, timer: Timer, turn: Turn) -> bool:
+        """Hold a timer if it must wait, and return whether it must."""
+        state = self._state
+        if self._is_released(timer):
+            return self._block(timer, self._list_blockers(timer, turn))
+        extension = find_extension(state, timer, turn[0])
+        if extension.until > state.now:
+            blockers = [extension.wait_key]
+            held = TimerHeld(timer.key, extension.since, extension.until)
+            heappush(self._extended, (extension.until, timer.key))
+        else:
+            # A reply to late work may have been published until the extension's end.
+            blockers = self._list_blockers(timer, turn, published_until=max(timer.due, extension.until))
+            until = max((state.holds[key].until for key in blockers if key in state.holds), default=0)
+            held = TimerHeld(timer.key, min(timer.due, turn[0]), until)
+        if not self._block(timer, blockers):
+            return False
+        if not timer.is_held or state.holds[timer.key].until != held.until:
+            self._tokens.emit(held)
+            self.wake(timer.key)
         return True
 
     def _find_timer_turn(self, timer: Timer) -> Turn:
-        return find_firing_time(self._state, timer), TIMER_RANK, timer.due, timer.key
+        return find_timer_time(self._state, timer), TIMER_RANK, timer.due, timer.key
 
     def dismiss(self, key: int) -> None:
         """Let nothing wait for a wait that has ended or stands still, and end its hold if it is a timer or step."""
@@ -156,14 +173,43 @@ class Turns:
 
     def has_missed_deadline(self, subscription: MessageSubscription) -> bool:
         """Return whether a subscription only lasts because the timer that ends it is held up."""
+        time = self._find_event_time(subscription.owner, self._state.now)
         scope: ElementInstance | None = subscription.owner
         while scope is not None:
             for wait in scope.waits:
-                is_overdue = type(wait) is Timer and wait.element.is_interrupting and self._is_overdue(wait)
-                if is_overdue and self._tokens.moments.is_late(wait.due):
+                if not (type(wait) is Timer and wait.element.is_interrupting and self._is_overdue(wait)):
+                    continue
+                if self._tokens.moments.is_late(wait.due) and self._find_time(wait) <= time:
                     return True
             scope = scope.parent
         return False
+
+    # Late work --------------------------------------------------------------------------------------------------------
+
+    def follow_late_work(self, wait: Wait) -> None:
+        """Let the steps after a job's result or a direct correlation lag as much as that wait."""
+        if moment := find_work_moment(self._state, wait.owner, self._state.now):
+            self._tokens.moments.setdefault(wait.owner.root.key, moment)
+            self.wake(wait.key)
+
+    def _find_event_time(self, instance: ElementInstance, time: int) -> int:
+        moment = find_work_moment(self._state, instance, time) if instance.rare_fields else None
+        return time if moment is None else moment.time
+
+    def _find_worked_since(self, instance: ElementInstance) -> int:
+        moment = find_work_moment(self._state, instance, self._state.now) if instance.rare_fields else None
+        return 0 if moment is None else moment.worked_since
+
+    def _keep_message_order(self, wait: Rival, turn: Turn) -> Turn:
+        """A reply to late work gets an earlier turn, but must not overtake an older message with its key."""
+        if wait.owner.work_delay is None:
+            return turn
+        message_key = turn[-1]
+        for rival in list_rivals(wait):
+            other = self._find_next_turn(rival, wait) if shares_key(wait, rival) else None
+            if other is not None and other[-1] < message_key:
+                turn = max(turn, (*other[:-1], message_key))
+        return turn
 
     # The ends of elements ---------------------------------------------------------------------------------------------
 
@@ -179,14 +225,16 @@ class Turns:
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and held events that must come before an instance's end."""
         root = instance.root
-        if not find_race_facts(root.element.process).listens or instance.is_cancelled:
+        if not (root.resumed_at or find_race_facts(root.element.process).listens) or instance.is_cancelled:
             return []
         moments = self._tokens.moments
         rivals = list_rivals_of_end(instance)
         if root.key in moments:
             # The cause of these steps has waited for all other rivals.
             rivals = (wait for wait in instance.waits if isinstance(wait, Timer))
-        time = moments.find_time(instance)
+            time = moments.find_time(instance)
+        else:
+            time = self._find_event_time(instance, self._state.now)
         earlier = (rival for rival in rivals if 0 < self._find_time(rival) < time)
         return [rival for rival in earlier if not isinstance(rival, Timer) or self._is_overdue(rival)]
 
@@ -224,7 +272,7 @@ class Turns:
     def _find_time(self, rival: Rival) -> int:
         """Return the time of a timer, or of the event that a subscription holds, or 0."""
         if isinstance(rival, Timer):
-            return find_firing_time(self._state, rival)
+            return find_timer_time(self._state, rival)
         hold = self._state.holds.get(rival.key)
         return 0 if hold is None else hold.time
 
@@ -296,7 +344,8 @@ class Turns:
         is_oldest = isinstance(content, DeliverMessage) and content.subscription_key == receiver.key
         if isinstance(content, DeliverMessage) and self._is_surely_first(content, arrival.time):
             return False
-        return self._must_wait(receiver, find_turn(arrival), is_own_rival=not is_oldest)
+        turn = self._keep_message_order(receiver, find_turn(arrival))
+        return self._block(receiver, self._list_blockers(receiver, turn, is_own_rival=not is_oldest))
 
     def _is_surely_first(self, delivery: DeliverMessage, time: int) -> bool:
         """Spare the usual message of this partition the search for its rivals."""
@@ -310,7 +359,7 @@ class Turns:
         moments = self._tokens.moments
         root_key = receiver.owner.root.key
         content = arrival.content
-        moment = Moment(min(arrival.time, self._state.now))
+        moment = Moment(min(arrival.time, self._state.now), worked_since=self._find_worked_since(receiver.owner))
         if isinstance(content, DeliverMessage):
             moment.message_key = content.message_key
         elif isinstance(receiver, SignalSubscription):
@@ -323,20 +372,24 @@ class Turns:
 
     def _make_arrival(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> Arrival:
         # An earlier release sends no time.
-        time = content.sent_at or self._state.now
+        sent_at = content.sent_at or self._state.now
+        time = self._find_event_time(receiver.owner, sent_at)
+        if time < sent_at and (hold := self._state.holds.get(receiver.key)):
+            time = max(time, hold.arrivals[-1].time)
         return Arrival(max(time, receiver.opened_at), time <= receiver.opened_at, content)
 
     # What comes first -------------------------------------------------------------------------------------------------
 
-    def _must_wait(self, wait: Rival, turn: Turn, *, is_own_rival: bool = False) -> bool:
+    def _list_blockers(
+        self, wait: Rival, turn: Turn, *, is_own_rival: bool = False, published_until: int = 0
+    ) -> list[int]:
         has_steps = self.steps.by_tree and wait.owner.root.key in self.steps.by_tree
         if has_steps and isinstance(wait, Timer) and not self._is_released(wait):
             now = self._state.now
             is_catching_up = self.steps.is_catching_up(wait.owner.root.key, turn[0])
             # An endless loop must not hold the timer that ends it.
             if is_catching_up and self._catching_up_since.setdefault(wait.key, now) > now - _CATCH_UP_MS:
-                self._blocked[_RETRY][wait.key] = None
-                return True
+                return [_RETRY]
         rivals = list_rivals(wait)
         if is_own_rival:
             rivals.append(wait)
@@ -347,7 +400,11 @@ class Turns:
         if has_steps:
             blockers = blockers or self._find_earlier_step(wait, turn[0])
         if not self._is_released(wait) and not (has_steps and _is_last_reminder(wait)):
-            blockers = blockers or self._find_unheard(wait, turn[0], rivals)
+            blockers = blockers or self._find_unheard(wait, turn[0], rivals, max(turn[0], published_until))
+        return blockers
+
+    def _block(self, wait: Rival, blockers: list[int]) -> bool:
+        """Return whether there is something to wait for. If so, the wait is woken when that may have changed."""
         if not blockers or not self._can_hold():
             return False
         for blocker in blockers:
@@ -369,6 +426,8 @@ class Turns:
         earlier = []
         for rival in rivals:
             its_turn = self._find_next_turn(rival, wait)
+            if its_turn is not None:
+                its_turn = self._keep_message_order(rival, its_turn)
             if its_turn is not None and its_turn < turn:
                 earlier.append((its_turn, rival.key))
         if not earlier:
@@ -381,7 +440,8 @@ class Turns:
                 return [key, _RETRY]
             if not hold.is_released:
                 self._release(key)
-        return [key]
+        # The turn of late work can change without an event of its own.
+        return [key] if self._state.waits[key].owner.work_delay is None else [key, _RETRY]
 
     def _find_next_turn(self, rival: Rival, wait: Rival) -> Turn | None:
         state = self._state
@@ -397,8 +457,9 @@ class Turns:
         may_have_buffered = rival.key in state.backlogs or (new and rival.key >= new[0].key)
         if not may_have_buffered or (message := next(list_available(self._tokens, rival), None)) is None:
             return None
-        if message.published_at > rival.opened_at:
-            return message.published_at, LIVE_RANK, message.key
+        time = self._find_event_time(rival.owner, message.published_at)
+        if time > rival.opened_at:
+            return time, LIVE_RANK, message.key
         if isinstance(wait, MessageSubscription) and not shares_key(wait, rival):
             # Among buffered messages with different correlation keys, the order of the model decides.
             return None
@@ -414,7 +475,7 @@ class Turns:
         moments = self._tokens.moments
         return moments.catches_up(timer.owner, timer.due) or timer.is_held or moments.is_late(timer.due)
 
-    def _find_unheard(self, wait: Rival, time: int, rivals: list[Rival]) -> list[int]:
+    def _find_unheard(self, wait: Rival, time: int, rivals: list[Rival], published_until: int) -> list[int]:
         """Ask the partitions that may still have something earlier for a rival, and return what to wait for."""
         state = self._state
         if not rivals or not state.outboxes or not self._tokens.can_use_format(OUTAGES_FORMAT):
@@ -432,7 +493,7 @@ class Turns:
             for partition in self._list_sources(rival):
                 peer = progress.peers[partition]
                 is_unserved = isinstance(rival, MessageSubscription) and rival.key > peer.served_key
-                if is_unserved or (not is_same_key and peer.delivered_until < time):
+                if is_unserved or (not is_same_key and peer.delivered_until < published_until):
                     progress.wanted.add(partition)
                     if is_patient:
                         blockers = [rival.key, partition]
@@ -441,7 +502,8 @@ class Turns:
                 elif is_patient and rival.key in peer.backlogs and rival.key not in state.holds:
                     # The next retry asks again. Asking at once would spin while the backlog stands still.
                     blockers = [rival.key, partition]
-            if is_timer and any(it.signal.name == rival.name and it.signal.sent_at < time for it in state.signals):
+            signals = (it.signal for it in state.signals)
+            if is_timer and any(it.name == rival.name and it.sent_at < published_until for it in signals):
                 blockers = [rival.key, _RETRY]
             if is_timer and isinstance(rival, MessageSubscription):
                 blockers = blockers or self._find_lenders(rival, time)
@@ -492,11 +554,15 @@ class Turns:
         state = self._state
         if not state.holds:
             self._blocked.clear()
+            self._extended.clear()
             self._catching_up_since.clear()
             self.progress.wanted.clear()
         elif state.now >= self._retry_at:
             self._retry_at = state.now + _RETRY_MS
             self.ready.update(self._blocked.pop(_RETRY, {}))
+            while self._extended and self._extended[0][0] <= state.now:
+                _, key = heappop(self._extended)
+                self.ready[key] = None
             if self._untimed_change_at != state.untimed_change_at or self._controls is not state.controls:
                 self._controls = state.controls
                 self._untimed_change_at = state.untimed_change_at

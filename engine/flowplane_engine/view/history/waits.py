@@ -67,7 +67,7 @@ class Waits:
             e.JobDeadlineUpdated: lambda event: self._set_due(event.key, event.deadline),
             e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
             e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
-            e.TimerHeld: lambda event: self._set_timer_state(event.key, "held"),
+            e.TimerHeld: self._hold_timer,
             e.HoldReleased: lambda event: self._set_timer_state(event.key, None),
             e.HoldEnded: lambda event: self._set_timer_state(event.key, None),
             e.MessageSubscribed: self._subscribe_to_message,
@@ -211,6 +211,12 @@ class Waits:
 
     def _set_due(self, key: int, due: int) -> None:
         self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
+
+    def _hold_timer(self, event: e.TimerHeld) -> None:
+        # A timer that gives late work its time is no problem, and shows when that time ends.
+        self._set_timer_state(event.key, None if event.until else "held")
+        if event.until:
+            self._set_due(event.key, event.until)
 
     def _set_timer_state(self, key: int, state: str | None) -> None:
         self._execute("UPDATE waits SET state = ? WHERE key = ?", (state, key))

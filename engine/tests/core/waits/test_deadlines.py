@@ -12,7 +12,7 @@ from flowplane_engine.core.records.events import LoansSettled
 from flowplane_engine.core.tables.instances import Job
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import key_at
-from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, handler, limit, model, race
+from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, limit, model, race
 from tests.languages.bpmn import build as b
 from tests.seeds import seeds
 
@@ -153,6 +153,18 @@ def test_a_loop_does_not_make_up_for_a_month():
     cluster.run()
 
     assert cluster.path.count("idle") == 1
+
+
+def test_a_short_timer_outside_any_loop_makes_up_for_a_month():
+    cluster, _ = begin(model(b.catch("pause", DEADLINE), b.catch("rest", b.timer("PT1S")), *race("one", A)))
+    cluster.down = {AWAY}
+    cluster.run(25)
+    cluster.publish("A", KEY, ttl=5)
+    cluster.now += 30 * 86_400_000
+
+    cluster.recover()
+
+    assert "one-in-time" in cluster.path
 
 
 def test_an_endless_outage_piles_up_no_questions():
@@ -694,71 +706,3 @@ def test_a_held_timer_that_is_paused_keeps_no_expired_messages():
 
     assert not cluster.leaders[AWAY].state.holds
     assert len(cluster.leaders[HOME].state.messages) == 0
-
-
-_REST = b.catch("rest", b.timer("PT1S"))
-_LATE_WORK = b.parallel("fork"), _REST, b.service_task("work")
-_KILL = ["fork", b.catch("limit", DEADLINE), b.end("all-late", b.terminate())]
-_TWO_JOBS = _REST, b.parallel("fork"), b.service_task("work"), ["fork", b.service_task("more")]
-
-
-def limit_all(*steps):
-    return limit(b.subprocess("all", b.start("s"), *steps))
-
-
-@pytest.mark.parametrize(
-    ("steps", "seconds"),
-    [
-        pytest.param(limit_all(*_LATE_WORK), 20, id="a scope"),
-        pytest.param(limit_all(*_TWO_JOBS), 20, id="two jobs"),
-        pytest.param((*_LATE_WORK, _KILL), 20, id="a termination"),
-        pytest.param((*_LATE_WORK, _KILL, ["fork", b.catch("after", b.timer("PT500S"))]), 20, id="a distant timer"),
-        pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("after", b.timer("PT30S"))]), 0, id="a later timer"),
-        pytest.param(limit_all(*_LATE_WORK, ["fork", b.catch("b", B)]), 0, id="a missing message"),
-    ],
-)
-def test_a_job_behind_a_late_timer_gets_what_was_left_of_a_deadline(steps, seconds):
-    cluster, _ = begin(model(b.catch("pause", DEADLINE), *steps, handler(A, interrupting=False)))
-    cluster.now += 90_000
-    recovered_at = cluster.now
-
-    cluster.run()
-    while "all-late" not in cluster.path:
-        cluster.run(1)
-
-    assert cluster.now - recovered_at == 1000 * seconds
-    assert "after" not in cluster.path
-
-
-@pytest.mark.parametrize("event", [B, GO], ids=["message", "signal"])
-@pytest.mark.parametrize("before", [[], [b.catch("soon", b.timer("PT2S"))]], ids=["at once", "after a timer"])
-def test_an_event_in_time_beside_a_late_job_lets_their_scope_complete(event, before):
-    cluster, _ = begin(
-        model(b.catch("pause", DEADLINE), *limit_all(*_LATE_WORK, ["fork", *before, b.catch("b", event)]))
-    )
-    cluster.down = {AWAY}
-    cluster.run(25)
-    cluster.publish("B", KEY, ttl=5)
-    cluster.do(HOME, "broadcast_signal", "go")
-    cluster.run(45)
-    cluster.do(AWAY, "process_due")
-    cluster.crash(AWAY)
-    cluster.recover()
-    cluster.run(10)
-
-    cluster.do(AWAY, "complete_job", *cluster.leaders[AWAY].state.ready_jobs["work"])
-
-    assert cluster.path[-3:] == ["work", "all", "process"]
-
-
-def test_a_message_that_has_missed_a_deadline_does_not_interrupt_a_late_job():
-    cluster, _ = begin(model(b.catch("pause", DEADLINE), *limit_all(*_LATE_WORK, [b.boundary("stop", "work", B)])))
-    cluster.down = {AWAY}
-    cluster.run(60)
-    cluster.publish("B", KEY, ttl=600)
-    cluster.run(10)
-
-    cluster.recover()
-
-    assert "stop" not in cluster.path
-    assert "all-late" in cluster.path

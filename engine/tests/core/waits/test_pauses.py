@@ -121,20 +121,28 @@ def test_nothing_expires_in_a_pause_behind_a_delayed_timer(tmp_path, monkeypatch
 
 
 @pytest.mark.parametrize("step", [b.exclusive("step"), b.catch("step", b.timer("PT0S"))], ids=["steps", "timers"])
-def test_a_pause_stops_an_endless_loop_that_is_catching_up(monkeypatch, step):
-    monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 10)
-    monkeypatch.setattr("flowplane_engine.core.waits.pauses._MAX_LATE_STEPS", 30)
+def test_an_endless_loop_from_before_a_pause_gets_its_incident(monkeypatch, step):
+    monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 500)
     again = b.exclusive("again"), step, b.exclusive("check"), b.when("=true"), "again"
     cluster = pause_in_outage(*again, down={3})
+    cluster.do(1, "set_limits", {"chain_steps": 5000})
+
     cluster.recover()
-    cluster.run(8)
-    count = cluster.path.count("step")
+    cluster.run(20)
 
-    cluster.run(5)
-
-    assert 0 < count == cluster.path.count("step")
+    assert cluster.leaders[AWAY].state.stopped
     assert not cluster.leaders[AWAY].state.holds
-    assert not cluster.leaders[AWAY].state.stopped
+
+
+def test_a_long_run_from_before_a_pause_still_gets_its_message():
+    many = b.task("many", content=b.loop("=for i in 1..12000 return i", sequential=True))
+    cluster = pause_in_outage(many, b.catch("reply", b.message("B", "=other")), down={3})
+    cluster.publish("B", key_at(1), ttl=5)
+
+    cluster.recover()
+    cluster.run(60)
+
+    assert "reply" in cluster.path
 
 
 def test_only_the_latest_pauses_are_remembered(monkeypatch):

@@ -6,7 +6,8 @@ import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.protocol.messages import Response
 from tests.core.partitions import key_at
-from tests.core.waits.races import PAY
+from tests.core.waits.races import DEADLINE, PAY, A, handler, model
+from tests.languages.bpmn import build as b
 from tests.view.cells.scenario import CellScenario
 
 
@@ -56,3 +57,16 @@ def test_a_dry_run_or_another_place_releases_nothing(scenario, members):
     scenario.wait(0)
 
     assert list_timer_stalls(scenario) == [("held", "pay", 2)]
+
+
+def test_a_deadline_that_gives_a_late_job_its_time_is_no_problem(tmp_path):
+    scope = b.subprocess("all", b.start("s"), b.catch("rest", DEADLINE), b.service_task("work"))
+    file = model(scope, [b.boundary("deadline", "all", b.timer("PT30M"))], handler(A, interrupting=False))
+    scenario = CellScenario(tmp_path, file, cells=3)
+    scenario.start(2, {"id": key_at(2)})
+    scenario.wait(3600)
+
+    scenario.wait(600)
+
+    assert len(scenario.leaders[2].state.holds) == 1
+    assert list_timer_stalls(scenario) == []

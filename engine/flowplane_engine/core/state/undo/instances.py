@@ -222,7 +222,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.VariableAppended: _plan_appending,
     e.ChangeNoted: _plan_field("noted_changes"),
     e.FormerIdSet: _plan_field("former"),
-    e.JobDelayed: _plan_field("job_delay"),
+    e.WorkDelayed: _plan_field("work_delay"),
     e.BranchEnded: _plan_field("branch_ended_at"),
     e.LoopStarted: _plan_field("loop"),
     e.LoopItemCompleted: _plan_result,
