@@ -16,7 +16,7 @@ from django.shortcuts import render
 from django.urls import reverse
 from django.views.decorators.http import require_GET
 
-from common.errors import ControlPlaneError, NotFound, NotPermitted
+from common.errors import ControlPlaneError, InvalidRequest, NotFound, NotPermitted
 from console.labels import title_of
 from console.manual.pages import INDEX
 from console.navigation.links import Navigation, organization_url
@@ -39,6 +39,8 @@ _MAX_MATCHES = 12
 # Each takes a request of its own, and a question to its view.
 _MAX_SEARCHED_VIEWS = 10
 _INSTANCE_KEY = re.compile("[0-9]{16,18}")
+# Camunda 7 has given its instances and tasks numbers or UUIDs.
+_FORMER_ID = re.compile("[0-9]{1,15}|[0-9a-f-]{36}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +134,12 @@ def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[Find
                 f"Instance {query}", name, _url("view_instance", cluster_id, query), kind="instance", id=query
             )
             return
+    if _FORMER_ID.fullmatch(query):
+        with suppress(NoView, InvalidRequest):  # its release lacks this filter
+            for it in ask("instances", {"former_id": query})["items"]:
+                place = f"{it['process_name']} in {name}, Camunda 7 id {query}"
+                url = _url("view_instance", cluster_id, it["key"])
+                yield FinderEntry(f"Instance {it['key']}", place, url, kind="instance", id=it["key"])
     for process in ask("processes")["items"]:
         url = _url("view_process", cluster_id, process["process_id"])
         yield FinderEntry(

@@ -114,6 +114,10 @@ class ProcessVersions(Mapping[int, Process]):
         """Return a version's process id."""
         return self._packed[key].process_id
 
+    def find_former(self, former_id: str) -> int:
+        """Return the key of the newest version with this id from Camunda 7, or 0."""
+        return max((row.key for row in self._packed.values() if row.former_id == former_id), default=0)
+
     def read_tag(self, key: int) -> str:
         """Return a version's tag, without compiling it."""
         if key not in self._tags:

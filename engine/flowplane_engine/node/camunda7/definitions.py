@@ -19,6 +19,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.support.form_data import read_parts
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.tables.resources import Resources
     from flowplane_engine.protocol.types import Json
 
 # The release of Camunda 7 whose API this follows.
@@ -65,7 +66,7 @@ async def _deploy(request: Camunda7Request) -> Json:
         "tenantId": None,
         "deployedProcessDefinitions": await _describe_processes(request, response) or None,
         "deployedCaseDefinitions": None,
-        **_describe_decisions(response),
+        **_describe_decisions(response, request.cluster.node.first_replica.state.resources),
     }
     if warnings := take_warnings(response):
         result["warnings"] = warnings
@@ -99,12 +100,13 @@ async def _describe_processes(request: Camunda7Request, response: gateway.Deploy
         if item.HasField("process"):
             process = versions[item.process.processDefinitionKey]
             definition = _describe(process.id, process.version, process.key, process.name, item.process.resourceName)
+            definition["id"] = process.former_id or definition["id"]
             definition["versionTag"] = process.version_tag or None
             described[definition["id"]] = definition | await asyncio.to_thread(describe_file, process.xml, process.id)
     return described
 
 
-def _describe_decisions(response: gateway.DeployResourceResponse) -> Json:
+def _describe_decisions(response: gateway.DeployResourceResponse, resources: Resources) -> Json:
     files = {}
     for item in response.deployments:
         if item.HasField("decisionRequirements"):
@@ -121,6 +123,8 @@ def _describe_decisions(response: gateway.DeployResourceResponse) -> Json:
             definition = _describe(
                 decision.dmnDecisionId, decision.version, decision.decisionKey, name, owner["resource"]
             )
+            if deployed := resources.decisions.get(decision.decisionKey):
+                definition["id"] = deployed.former_ids.get(decision.dmnDecisionId, definition["id"])
             decisions[definition["id"]] = definition | {
                 "deploymentId": owner["deploymentId"],
                 "decisionRequirementsDefinitionId": owner["id"],

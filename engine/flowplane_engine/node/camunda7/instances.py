@@ -11,12 +11,13 @@ import msgspec
 from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.languages.feel import due_time
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
+from flowplane_engine.node.camunda7.former_ids import find_keys
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
 from flowplane_engine.node.gateway.camunda7.commands import Start
 from flowplane_engine.node.gateway.own_protocol import Lookup, SuspensionChange, TimerChange
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
-from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date, read_id
+from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope, require_any
 from flowplane_engine.protocol.routes.declaration import FIRST_SUSPENSIONS
@@ -126,7 +127,7 @@ async def _select_instances(request: Camunda7Request, body: _SelectionBody) -> l
         running = {"processDefinitionId": body.process_definition_id}
     elif body.process_definition_key:
         running = {"processDefinitionKey": body.process_definition_key}
-    keys = list(map(read_id, body.process_instance_ids))
+    keys = await find_keys(request.cluster, body.process_instance_ids)
     if UNKNOWN_KEY in keys:
         raise Refused("processInstanceIds has an id that is not one of this engine. Nothing was changed.")
     unchanged = {"active" if body.suspended else "suspended": True}
@@ -135,7 +136,8 @@ async def _select_instances(request: Camunda7Request, body: _SelectionBody) -> l
             continue
         if (await request.cluster.read_view(f"POST {path}/count", body=query | unchanged))["count"] > MAX_ROWS:
             raise Refused(f"More than {MAX_ROWS:,} instances match. Nothing was changed. Use a batch operation.")
-        keys += [int(it["id"]) for it in await request.cluster.read_view(f"POST {path}", body=query | unchanged)]
+        found = await request.cluster.read_view(f"POST {path}", body=query | unchanged)
+        keys += await find_keys(request.cluster, [it["id"] for it in found])
     return list(dict.fromkeys(keys))
 
 

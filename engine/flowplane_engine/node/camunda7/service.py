@@ -8,13 +8,17 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from flowplane_engine.core.flow.former_ids import may_be_former_id
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
 from flowplane_engine.node.camunda7 import definitions, events, external_tasks, instances, tasks, variables
+from flowplane_engine.node.camunda7.former_ids import find_definition_key, find_keys
 from flowplane_engine.node.camunda7.request import Camunda7Request, Cluster
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access, read_parameters
 from flowplane_engine.node.server.http import HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import TRACEPARENT
+from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Route
 from flowplane_engine.protocol.routes.dialects import CAMUNDA7_PREFIX, Dialect
@@ -91,9 +95,29 @@ class Camunda7Service:
         TRACEPARENT.set(head.traceparent)
         request = Camunda7Request(self._cluster, head, found.names, parameters, scopes, content)
         try:
+            if "{id}" in found.route.path and may_be_former_id(found.names[0]):
+                return _describe_result(await _handle_former_id(found.route, request))
             return _describe_result(await found.route.handler(request))
         except Exception as error:  # noqa: BLE001 - the client always gets a response
             return describe_refusal(describe_error(error, found.route.name), head.target)
+
+
+async def _handle_former_id(route: Route[Camunda7Request], request: Camunda7Request) -> object:
+    """Run a handler with the key in the place of its path's id, if an import has kept that id."""
+    former_id = request.names[0]
+    if route.path.startswith("/process-definition/"):
+        key = await find_definition_key(request.cluster, former_id)
+    else:
+        (key,) = await find_keys(request.cluster, [former_id])
+    if key == UNKNOWN_KEY:
+        return await route.handler(request)
+    request.names = (str(key), *request.names[1:])
+    try:
+        return await route.handler(request)
+    except (Refused, *NODE_ERRORS) as error:
+        refusal = describe_error(error, route.name)
+        refusal.detail = refusal.detail.replace(str(key), former_id)
+        raise refusal from None
 
 
 def _describe_result(result: object) -> HttpResponse:

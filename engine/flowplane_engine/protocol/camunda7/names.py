@@ -8,12 +8,13 @@ from typing import Any, Final
 
 from flowplane_engine.languages.bpmn.assignments import read_time, write_time
 
-# No row has this key. It stands for an id that the engine cannot have made, such as one from a Camunda 7.
+# No row has this key. It stands for an id that the engine cannot have made, and that no import has kept.
 UNKNOWN_KEY: Final = -1
 # The routes at which a node asks the view for the receivers of a message, and for the tasks that a filter lets it lock.
 RECEIVERS_PATH: Final = "/message/receivers"
 # The id is any key of the cell that is asked.
 CANDIDATES_PATH: Final = "/external-task/candidates/{id}"
+FORMER_IDS_PATH: Final = "/former-ids/{id}"
 
 _KEY: Final = re.compile("[1-9][0-9]{0,17}")
 

@@ -8,6 +8,7 @@ from flowplane_engine.core.records.requests import AddDecisions, AddForm
 from flowplane_engine.core.tables.files import read_form_tag
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.dmn.reader import restore_file
+from flowplane_engine.view.history.former_ids import add_former_id
 from flowplane_engine.view.history.large_trees import ROW_BYTES, TreeSampler
 from flowplane_engine.view.history.tables.rows import to_json
 
@@ -25,6 +26,7 @@ class Decisions:
     """Writes the tables `resources`, `forms`, `decision_files`, `decisions` and `decision_instances`."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
         self._execute = database.execute
         self._sampler = TreeSampler(database.execute)
 
@@ -52,6 +54,7 @@ class Decisions:
                 key, version = resource.decisions[decision.id]
                 values = key, resource.key, decision.id, decision.name, version
                 self._execute("REPLACE INTO decisions VALUES (?, ?, ?, ?, ?)", values)
+                add_former_id(self._database, key, resource.former_ids.get(decision.id, ""))
 
     def delete_resource(self, key: int) -> None:
         """Delete a version. Its evaluations stay."""

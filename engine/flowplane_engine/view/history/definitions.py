@@ -12,6 +12,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reader import restore_process
 from flowplane_engine.languages.bpmn.reading.draft import BODY_SUFFIX
 from flowplane_engine.view.history.details import store_details
+from flowplane_engine.view.history.former_ids import add_former_id
 from flowplane_engine.view.history.tables.database import transaction
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ class Definitions:
         )
         if event.is_camunda7:
             execute("REPLACE INTO camunda7_models VALUES (?)", (event.key,))
+        add_former_id(self._database, event.key, event.former_id)
         (first_step,) = execute("SELECT coalesce(max(id), 0) + 1 FROM steps").fetchone()
         name = _shorten(process.name) or process.id
         row = event.key, process.id, event.version, name, now, first_step, event.xml

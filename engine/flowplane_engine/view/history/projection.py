@@ -9,7 +9,7 @@ from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.state.snapshot_events import list_events
 from flowplane_engine.core.tables.snapshot_rows import read_tables
-from flowplane_engine.view.history import attachments, suspensions
+from flowplane_engine.view.history import attachments, former_ids, suspensions
 from flowplane_engine.view.history.aggregates import Aggregates
 from flowplane_engine.view.history.elements import Elements
 from flowplane_engine.view.history.jobs import ADD_MISSING_JOBS
@@ -82,6 +82,7 @@ class Projection:
             database.execute(statement, key_range(partition))
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
         self._appliers |= attachments.find_appliers(database) | suspensions.find_appliers(database)
+        self._appliers |= former_ids.find_appliers(database)
         self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)

@@ -10,6 +10,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Spread
 from flowplane_engine.protocol.types import Page, PageQuery, about
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
+from flowplane_engine.view.history.former_ids import read_former_id
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
@@ -94,6 +95,8 @@ async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
         "step_count": request.database.execute(f"SELECT count(*) {STEPS}", (request.key,)).fetchone()[0],
         "interventions": list_interventions(request.database, request.key),
     }
+    if former_id := read_former_id(request.database, request.key):
+        detail["former_id"] = former_id
     if detail["stalls"] and request.view.cells.are_several:
         # A stall also holds instances of other cells.
         everywhere = request.view.all_stalls

@@ -120,6 +120,8 @@ def _list_subsets(
         within = " AND ".join(f"ended_at {sign} ?" for sign in bounds)
         ended = f"SELECT key FROM instances WHERE state IN {_ENDED} AND {within}"
         subsets.append((ended, list(bounds.values()), f"+({within})"))
+    if isinstance(wanted, parameters.InstanceListQuery) and wanted.former_id:
+        subsets.append(("SELECT instance FROM former_ids WHERE id = ?", [wanted.former_id.strip()], ""))
     if any_of == {"incident"}:
         subsets.append(
             (_WITH_INCIDENT, [], _HAS_INCIDENT) if include_callers else (_WITH_OWN_INCIDENT, [], _HAS_OWN_INCIDENT)

@@ -74,6 +74,9 @@ class InstanceListQuery(InstanceQuery, kw_only=True):
     """Which instances are wanted, and which of their variables."""
 
     state: Annotated[list[InstanceState], ANY_OF] = []
+    former_id: Annotated[
+        str, about("The id that an imported instance, or one of its tasks, had in Camunda 7.", since="1.9.0")
+    ] = ""
     ended_after: From | None = None
     ended_before: Before | None = None
     longer_than_ms: (

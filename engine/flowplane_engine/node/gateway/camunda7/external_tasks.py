@@ -9,6 +9,7 @@ import msgspec
 
 from flowplane_engine.core.commands.external_tasks import ExternalAction, ExternalWork, find_external_task
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution, name_task
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select
 from flowplane_engine.node.gateway.camunda7.commands import (
@@ -22,7 +23,7 @@ from flowplane_engine.node.gateway.camunda7.commands import (
 )
 from flowplane_engine.node.gateway.camunda7.instances import read_business_key
 from flowplane_engine.node.partitions.waiters import JobRequest
-from flowplane_engine.protocol.camunda7.names import write_definition_id, write_moment
+from flowplane_engine.protocol.camunda7.names import write_moment
 from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
@@ -104,7 +105,7 @@ def _describe(fetch: Fetch, engine: Engine, job: Job) -> LockedTask:
     process = job.process
     instance = job.process_instance
     task: Json = {
-        "id": str(job.key),
+        "id": name_task(owner, job.key),
         "topicName": job.type,
         "workerId": fetch.worker,
         "lockExpirationTime": write_moment(job.deadline),
@@ -112,8 +113,8 @@ def _describe(fetch: Fetch, engine: Engine, job: Job) -> LockedTask:
         "activityId": owner.element.id,
         "activityInstanceId": f"{owner.element.id}:{owner.key}",
         "executionId": str(owner.key),
-        "processInstanceId": str(instance.key),
-        "processDefinitionId": write_definition_id(process.id, process.version, process.key),
+        "processInstanceId": name_execution(instance),
+        "processDefinitionId": name_definition(process),
         "processDefinitionKey": process.id,
         "processDefinitionVersionTag": process.version_tag or None,
         "businessKey": read_business_key(instance),

@@ -174,6 +174,16 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM suspensions WHERE instance = old.key; END""",
         ),
     ),
+    # A version of a process or a decision has no `instance`.
+    85: Migration(
+        tables={"former_ids": "(key INTEGER PRIMARY KEY, id TEXT, instance INT)"},
+        statements=(
+            "CREATE INDEX former_ids_by_id ON former_ids (id)",
+            "CREATE INDEX former_ids_by_instance ON former_ids (instance)",
+            """CREATE TRIGGER IF NOT EXISTS delete_former_ids AFTER DELETE ON instances
+                BEGIN DELETE FROM former_ids WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

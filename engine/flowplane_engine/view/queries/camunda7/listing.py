@@ -15,6 +15,7 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
 from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
+from flowplane_engine.view.queries.camunda7.ids import show_former_ids
 from flowplane_engine.view.queries.merges import add_up
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter, all_of
@@ -187,7 +188,7 @@ def get_item(listing: Listing, request: ViewRequest, member: str = "id", conditi
     """Return the item whose member has the value in the request's path. Raises `Refused`."""
     for name in request.parameters.keys() - listing.options:
         raise Refused(f"There is no query parameter {name[:100]!r}.")
-    values = Bindings()
+    values = Bindings(database=request.database)
     where = all_of([listing.where, condition, equal(listing.members[member])(request.name, values)])
     for item, _ in _read_items(listing, request, f"{where} LIMIT 1", values):
         return item
@@ -286,5 +287,7 @@ def _read_items(
             if value is not None:
                 item[name] = member.write(value)
         found.append((item, row[len(listing.members) :]))
-    listing.finish(request, [item for item, _ in found])
+    items = [item for item, _ in found]
+    listing.finish(request, items)
+    show_former_ids(request.database, listing.members, items)
     return found

@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.camunda7.names import read_date, read_id, write_date
+from flowplane_engine.protocol.camunda7.names import read_date, write_date
 from flowplane_engine.protocol.searches.operators import read_business_id
 from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.queries.camunda7.filters import among, equal
+from flowplane_engine.view.queries.camunda7.ids import ID as ID
 from flowplane_engine.view.queries.searches.operators import TIME, FieldFilter, Related, ValueKind
 from flowplane_engine.view.queries.searches.places import of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, column, flag, lookup
@@ -17,7 +18,6 @@ from flowplane_engine.view.queries.searches.variables import in_variables
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-ID: Final = ValueKind(read_id, str)
 MOMENT: Final = ValueKind(lambda given: TIME.read(read_date(given)), lambda time: write_date(TIME.write(time)))
 DATE: Final = ValueKind(read_date, write_date)
 DEFINITION_ID: Final = "d.process_id || ':' || d.version || ':' || d.key"
@@ -46,6 +46,11 @@ def activity_instance_of(element: str) -> str:
     """Return the SQL for an activity instance's id, which begins with its activity unless it is a process instance."""
     return f"""(SELECT iif(a.key = a.instance, '', s.element_id || ':') || a.key
         FROM elements a CROSS JOIN steps s ON s.id = a.step WHERE a.key = {element})"""
+
+
+def root_of(instance: str) -> ResultMember:
+    """Return the top-level instance around an instance."""
+    return lookup("coalesce(r.root, r.key)", ID, "instances r", "r.key", instance)
 
 
 def in_process_variables(instance: str) -> Related:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.protocol.camunda7.definitions import describe_file, read_documentation
-from flowplane_engine.protocol.camunda7.names import read_id
 from flowplane_engine.view.history.definitions import index_elements
+from flowplane_engine.view.queries.camunda7.ids import look_up_id
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +36,8 @@ _IRREGULAR_TYPES: Final = {
 
 def read_file(request: ViewRequest, definition_id: str) -> bytes:
     """Return the file of a process definition that exists."""
-    row = request.database.execute("SELECT xml FROM definitions WHERE key = ?", (read_id(definition_id),)).fetchone()
+    key = look_up_id(request.database, definition_id)
+    row = request.database.execute("SELECT xml FROM definitions WHERE key = ?", (key,)).fetchone()
     return bytes(row[0])
 
 

@@ -5,6 +5,7 @@ from typing import Final
 from flowplane_engine.view.queries.camunda7 import (
     definitions,
     external_tasks,
+    ids,
     incidents,
     instances,
     subscriptions,
@@ -18,6 +19,7 @@ ROUTERS: Final = (
     variables.route,
     external_tasks.route,
     tasks.route,
+    ids.route,
     incidents.route,
     subscriptions.route,
 )

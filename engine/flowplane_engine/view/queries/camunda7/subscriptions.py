@@ -8,6 +8,7 @@ from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
 from flowplane_engine.protocol.searches.operators import read_text
 from flowplane_engine.view.history.subscriptions import START_KEY
 from flowplane_engine.view.queries.camunda7.filters import ALL, by_suspension, equal, of_variables
+from flowplane_engine.view.queries.camunda7.ids import look_up_id
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, list_items, make_router
 from flowplane_engine.view.queries.camunda7.members import (
     ID,
@@ -44,7 +45,7 @@ def _in_execution(given: object, values: Bindings) -> str:
     """The instance has an index. SQLite passes only a plain value into the parts of a union."""
     assert values.database is not None
     found = values.database.execute(
-        "SELECT instance FROM elements WHERE key = ?", (ID.read(read_text(given)),)
+        "SELECT instance FROM elements WHERE key = ?", (look_up_id(values.database, read_text(given)),)
     ).fetchone()
     return f"x.instance = {values.add(found and found[0])} AND {equal(_SEARCHED['executionId'])(given, values)}"
 

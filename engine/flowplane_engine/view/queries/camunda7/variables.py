@@ -10,7 +10,15 @@ import msgspec
 from flowplane_engine.protocol.camunda7.variables import write_value
 from flowplane_engine.view.queries.camunda7.filters import ALL, EXACT_CASE, among, equal, like, of_variables
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, make_router, read_option
-from flowplane_engine.view.queries.camunda7.members import activity_instance_of, filter_by, locate, pick, sort_by
+from flowplane_engine.view.queries.camunda7.members import (
+    ID,
+    activity_instance_of,
+    filter_by,
+    locate,
+    pick,
+    root_of,
+    sort_by,
+)
 from flowplane_engine.view.queries.searches.resource import column
 from flowplane_engine.view.queries.searches.variables import VARIABLES
 
@@ -28,7 +36,7 @@ _VARIABLE: Final = {
         "(SELECT y.type FROM variable_types y WHERE y.instance = v.instance AND y.scope = v.scope AND y.name = v.name)"
     ),
     **pick(_PLACE, "processDefinitionId", "processInstanceId", "executionId"),
-    "activityInstanceId": column(activity_instance_of("v.scope")),
+    "activityInstanceId": column(activity_instance_of("v.scope"), ID),
 }
 
 
@@ -72,7 +80,7 @@ _HISTORIC: Final = replace(
     members={
         **_VARIABLE,
         "processDefinitionKey": _PLACE["processDefinitionKey"],
-        "rootProcessInstanceId": VARIABLES.members["rootProcessInstanceKey"],
+        "rootProcessInstanceId": root_of("v.instance"),
     },
     constants={
         **_ACTIVE.constants,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
+from functools import partial
 from typing import Any, Final, NamedTuple, TypeAlias
 
 import msgspec
@@ -103,10 +104,15 @@ def surround(within: str | Related, condition: str, values: Bindings) -> str:
 
 
 class ValueKind(NamedTuple):
-    """How an operand becomes a column's value, and how that is written as JSON."""
+    """How an operand becomes a column's value, and how that is written as JSON.
+
+    Attributes:
+        look_up: takes the place of `read` where the file is known.
+    """
 
     read: Callable[[Any], Any]
     write: Callable[[Any], Any]
+    look_up: Callable[[sqlite3.Connection, Any], Any] | None = None
 
 
 TEXT: Final = ValueKind(read_text, str)
@@ -163,7 +169,10 @@ def compare(
         return f"{sql} {test.operator} {values.add(test.operand)}"
 
     def compile_tests(condition: Any, values: Bindings) -> str:
-        tests = read_tests(condition, kind.read)
+        read = kind.read
+        if kind.look_up is not None and values.database is not None:
+            read = partial(kind.look_up, values.database)
+        tests = read_tests(condition, read)
         required = [write(test, values) for test in tests if not test.is_negated]
         each = f"EXISTS ({within.own})" if isinstance(within, Related) else within
         excluded = [f"({each.format(all_of([write(test, values)]))}) IS NOT TRUE" for test in tests if test.is_negated]
