@@ -153,25 +153,47 @@ def test_a_token_for_another_cluster_is_refused(node, endpoint):
     assert node.ask().status == 401
 
 
-def test_failures_are_bounded_but_a_known_secret_still_gets_a_token(node, endpoint, clock):
+def test_guesses_do_not_keep_a_new_secret_out(node, endpoint, monkeypatch):
+    monkeypatch.setattr(token_exchange, "PENALTY_SECONDS", 0)
+    responses = node.ask_all([*(basic(f"wrong {it}") for it in range(30)), *[basic()] * 10])
+    assert [it.status for it in responses] == [401] * 30 + [200] * 10
+    assert len(endpoint.requests) == 31
+
+
+def ask_during_guesses(node, monkeypatch, wrong, right):
+    """No penalty ends, so the guesses keep all turns of their queue."""
+    monkeypatch.setattr(token_exchange, "PENALTY_SECONDS", 10**6)
+
+    def ask(secret):
+        return asyncio.create_task(node.access.route(HttpHead("GET", "/engine-rest/version", basic(secret)))(b""))
+
+    async def run():
+        guesses = [ask(f"{wrong}{it}") for it in range(30)]
+        await asyncio.gather(*guesses[: token_exchange.TURNS_AT_ONCE])
+        return await ask(right)
+
+    return asyncio.run(run())
+
+
+def test_failures_are_bounded_but_a_known_secret_still_gets_a_token(node, endpoint, monkeypatch):
     node.ask()
-    for _ in range(2):
-        responses = node.ask_all([basic(f"wrong {it}") for it in range(30)])
-        assert [it.status for it in responses] == [401] * 20 + [429] * 10
-    assert len(endpoint.requests) == 21
     node.revoke()
     endpoint.claims = {"rev": 5}
-    assert node.ask().status == 200
-    clock.now += 11
-    assert node.ask("wrong 29").status == 401
+    assert ask_during_guesses(node, monkeypatch, "wrong", SECRET).status == 200
+    assert len(endpoint.requests) == 2 + token_exchange.TURNS_AT_ONCE
 
 
 @pytest.mark.parametrize(("wrong", "right"), [("admin", "r" * 44), ("w" * 44, "short")])
-def test_short_and_long_secrets_do_not_lock_each_other_out(node, endpoint, wrong, right):
-    responses = node.ask_all([basic(f"{wrong}{it}") for it in range(21)])
-    assert [it.status for it in responses] == [401] * 20 + [429]
+def test_short_and_long_secrets_do_not_delay_each_other(node, endpoint, monkeypatch, wrong, right):
     endpoint.secret = right
-    assert node.ask(right).status == 200
+    assert ask_during_guesses(node, monkeypatch, wrong, right).status == 200
+
+
+def test_an_outage_empties_the_queue(node, endpoint):
+    endpoint.is_down = True
+    responses = node.ask_all([basic(f"new {it}") for it in range(30)])
+    assert {it.status for it in responses} == {503}
+    assert len(endpoint.requests) == token_exchange.TURNS_AT_ONCE
 
 
 @pytest.mark.parametrize("header", ["", "Basic", "Basic !", "Basic ä", "Basic /w==", basic(""), "Digest a"])

@@ -27,9 +27,11 @@ logger = logging.getLogger(__name__)
 
 # The same credentials get the same refusal for this long, without another request.
 FAILURE_SECONDS: Final = 10
-# With this many exchanges that have just failed or are in progress, only secrets that were valid before get another.
-MAX_ATTEMPTS: Final = 20
-# Scanners try short passwords. These have a limit of their own, so that they keep out no generated secret.
+# New secrets take turns in the order of their arrival, so that guesses can delay a right one but not keep it out.
+# A wrong one keeps its turn for a while, which protects the token endpoint.
+TURNS_AT_ONCE: Final = 4
+PENALTY_SECONDS: Final = 0.2
+# Scanners try short passwords. These have a queue of their own, so that they delay no generated secret.
 _MIN_GENERATED_LENGTH: Final = 32
 _TIMEOUT_SECONDS: Final = 10.0
 _RETRY_LATER: Final = (("retry-after", str(FAILURE_SECONDS)),)
@@ -54,11 +56,19 @@ class _Failure(NamedTuple):
 
 
 class _Attempts:
-    """The exchanges that share a limit: those in progress and those that have just failed, by their digests."""
+    """The exchanges that share a queue: those in progress and those that have just failed, by their digests."""
 
     def __init__(self) -> None:
         self.running: dict[str, asyncio.Task[str | _Failure]] = {}
         self.failures: dict[str, _Failure] = {}
+        self.turns = asyncio.Semaphore(TURNS_AT_ONCE)
+        self.outage_count = 0
+
+    def end_turn(self, exchange: asyncio.Task[str | _Failure]) -> None:
+        if exchange.cancelled() or exchange.exception() or isinstance(exchange.result(), str):
+            self.turns.release()
+        else:
+            exchange.get_loop().call_later(PENALTY_SECONDS, self.turns.release)
 
     def find_failure(self, digest: str) -> _Failure | None:
         now = monotonic()
@@ -102,15 +112,31 @@ class TokenExchange:
             raise refuse_password("This engine takes no passwords, because it runs without --token-url. Send a token.")
         digest = hash_credentials(credentials)
         attempts = self._choose_attempts(credentials)
+        if self._is_new(attempts, digest):
+            await self._start_in_turn(attempts, digest, credentials)
+            if header := self.find(credentials):
+                return header
         if failure := attempts.find_failure(digest):
             raise failure.refuse()
-        is_new = digest not in self._tokens.by_digest and digest not in attempts.running
-        if is_new and len(attempts.failures) + len(attempts.running) >= MAX_ATTEMPTS:
-            raise Refused(_TOO_MANY, HTTPStatus.TOO_MANY_REQUESTS, headers=_RETRY_LATER)
         result = await asyncio.shield(self._start(digest, credentials))
         if isinstance(result, _Failure):
             raise result.refuse()
         return result
+
+    def _is_new(self, attempts: _Attempts, digest: str) -> bool:
+        return not (digest in self._tokens.by_digest or digest in attempts.running or attempts.find_failure(digest))
+
+    async def _start_in_turn(self, attempts: _Attempts, digest: str, credentials: str) -> None:
+        """A client that leaves gives up its place. An outage empties the queue, since each turn would take long."""
+        outage_count = attempts.outage_count
+        await attempts.turns.acquire()
+        if not self._is_new(attempts, digest):
+            attempts.turns.release()
+        elif attempts.outage_count != outage_count:
+            attempts.turns.release()
+            raise Refused(_UNAVAILABLE, RpcStatus.UNAVAILABLE, headers=_RETRY_LATER)
+        else:
+            self._start(digest, credentials).add_done_callback(attempts.end_turn)
 
     def _choose_attempts(self, credentials: str) -> _Attempts:
         if len(credentials.partition(":")[2]) < _MIN_GENERATED_LENGTH:
@@ -134,6 +160,8 @@ class TokenExchange:
         except Refused as refusal:
             failure = _Failure(monotonic() + FAILURE_SECONDS, refusal.detail, refusal.status, refusal.headers)
             attempts.failures[digest] = failure
+            if refusal.status is HTTPStatus.SERVICE_UNAVAILABLE:
+                attempts.outage_count += 1
             return failure
         finally:
             del attempts.running[digest]
