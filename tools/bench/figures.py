@@ -1,4 +1,4 @@
-"""`make bench NAME=product`: prints the figures of docs/admin/performance.md that need a running product.
+"""`make bench NAME=product`: prints the manual's figures that need a running product.
 
 Counts are exact; times are medians with their spread, and are affected by other load on the machine.
 """

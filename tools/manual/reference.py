@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tools.manual import camunda7_routes, client, engine, engine_routes, errors, feel, rest, settings
+from tools.manual import camunda7_routes, charts, client, engine, engine_routes, errors, feel, rest, settings
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
@@ -26,4 +26,5 @@ def find_outdated(root: Path) -> dict[Path, str]:
     folder = root / "docs" / "reference"
     texts = {folder / name: "\n\n".join(filter(None, [NOTICE, *describe()])) + "\n" for name, describe in PAGES.items()}
     texts[root / client.OPERATIONS_FILE] = client.describe_operations()
+    texts |= charts.draw_charts(root / "docs" / "admin" / "performance.md")
     return {path: text for path, text in texts.items() if not path.exists() or path.read_text("utf-8") != text}
