@@ -3,7 +3,9 @@
 import json
 import subprocess
 from pathlib import Path
+from typing import Annotated
 
+import msgspec
 import pytest
 from flowplane_engine.contract_file import build_contract
 from flowplane_engine.node.camunda7.service import load_table
@@ -12,6 +14,7 @@ from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.protocol.messages import ClientRequest, Presence, encode
 from flowplane_engine.protocol.routes.declaration import Process, Spread
 from flowplane_engine.protocol.routes.exported import VIEW_ROUTES_FILE, encode_routes
+from flowplane_engine.protocol.routes.schemas import Schemas
 from flowplane_engine.view.routes import ROUTES
 from msgspec.msgpack import decode
 from tests.formats.recorded import LAST_COMMITS
@@ -54,3 +57,14 @@ def test_every_route_declares_how_it_spreads_over_cells():
     for route in ROUTES:
         assert (route.spread is Spread.ALL_CELLS) == (route.merge is not None), route.name
         assert route.spread is not Spread.BY_KEY or "{" in route.path, route.name
+
+
+def test_a_pattern_that_the_engine_checks_is_exported():
+    class Period(msgspec.Struct):
+        month: Annotated[str, msgspec.Meta(pattern="^[0-9]{2}$")]
+
+    schemas = Schemas(of_responses=False)
+
+    schemas.add(Period)
+
+    assert schemas.objects["Period"]["properties"]["month"] == {"type": "string", "pattern": "^[0-9]{2}$"}

@@ -99,5 +99,6 @@ def _make_text(member: Json, options: Json) -> Any:
     options |= {"allow_blank": member.get("blank", False), "trim_whitespace": not member.get("exact")}
     options["max_length"] = member.get("maxLength")
     if "pattern" in member:
-        return serializers.RegexField(member["pattern"], error_messages={"invalid": member["invalid"]}, **options)
+        messages = {"invalid": member["invalid"]} if "invalid" in member else {}
+        return serializers.RegexField(member["pattern"], error_messages=messages, **options)
     return serializers.CharField(**options)

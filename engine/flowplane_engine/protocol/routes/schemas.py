@@ -65,7 +65,7 @@ class Schemas:
             case types.EnumType():
                 return {"type": "string", "enum": [member.value for member in kind.cls]}
             case types.StrType():
-                return {"type": "string", "maxLength": kind.max_length}
+                return {"type": "string", "maxLength": kind.max_length, "pattern": kind.pattern}
             case types.IntType() | types.FloatType():
                 name = "integer" if isinstance(kind, types.IntType) else "number"
                 return {"type": name, "minimum": kind.ge, "maximum": kind.le}

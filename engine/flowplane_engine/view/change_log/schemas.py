@@ -33,7 +33,7 @@ class LoggedChangeQuery(Input, kw_only=True):
         str,
         msgspec.Meta(pattern="^[0-9]{0,18}$"),
         about("`next_cursor` of the previous page.", blank=True),
-        about(pattern="^[0-9]{0,18}$", invalid="Use the next_cursor of the previous page."),
+        about(invalid="Use the next_cursor of the previous page."),
     ] = ""
 
 
