@@ -87,9 +87,7 @@ def edit(page: ViewPage) -> HttpResponse:
     stored = next((it for it in page.query("job-limits")["items"] if it["type"] == job_type), None)
     if "pause" in request.POST:
         is_paused = request.POST["pause"] == "yes"
-        # A colleague may have resumed the job type already.
-        if stored or is_paused:
-            _save(page, (stored or {"type": job_type}) | {"is_paused": is_paused}, stored)
+        page.change("set_job_limit", body={"type": job_type, "is_paused": is_paused})
         messages.success(request, "The job type is paused." if is_paused else "The job type is resumed.")
         return redirect(page.url("jobs"))
     if "remove" in request.POST:
@@ -109,7 +107,7 @@ def edit(page: ViewPage) -> HttpResponse:
             # A colleague may have paused or resumed the job type since the form was opened.
             form.cleaned_data.pop("is_paused", None)
         try:
-            _save(page, form.cleaned_data | {"type": job_type}, stored)
+            page.change("set_job_limit", body=form.cleaned_data | {"type": job_type})
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -119,12 +117,3 @@ def edit(page: ViewPage) -> HttpResponse:
                 messages.warning(request, _UNKNOWN_TYPE)
             return redirect(page.url("jobs"))
     return page.render("job_limit", {"form": form, "stored": stored, "types": types}, status_of(form))
-
-
-def _save(page: ViewPage, limit: Json, stored: Json | None) -> None:
-    """Ending a pause removes a limit that has no numbers."""
-    body = {name: limit[name] for name in _MEMBERS if limit.get(name) is not None}
-    if body == {"type": limit["type"], "is_paused": False} and stored and stored.get("is_paused"):
-        page.change("delete_job_limit", body={"type": limit["type"]})
-    else:
-        page.change("set_job_limit", body=body)

@@ -70,13 +70,12 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.snapshot import list_tables, load_state
 from flowplane_engine.core.state.state import State
-from flowplane_engine.core.tables.instances import (
-    Job,
-)
+from flowplane_engine.core.tables.instances import Job, MessageSubscription
 from flowplane_engine.core.tables.snapshot_rows import Tables, write_tables
 from flowplane_engine.core.tasks import user_tasks
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.propagation import check_collections
+from flowplane_engine.core.waits import kept_messages
 from flowplane_engine.core.waits.catching import EventCatcher
 from flowplane_engine.core.waits.conditions import Conditions
 from flowplane_engine.core.waits.kept_arrivals import take_room_report
@@ -348,6 +347,8 @@ class Engine:
                 self._messages.unsubscribe(request.key, request.name, request.correlation_key)
             case requests.MarkFull():
                 take_room_report(self._tokens, request)
+            case requests.EraseCopies():
+                kept_messages.delete_copies(self._tokens, set(request.message_keys))
             case requests.MarkKey():
                 add_marks(self._tokens, [(request.slot, request.time)])
             case requests.ReportDrop():
@@ -384,6 +385,7 @@ class Engine:
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
                 if request.deleted_keys:
                     self._catcher.turns.drop_messages(set(request.deleted_keys))
+                    kept_messages.delete_copies(self._tokens, set(request.deleted_keys))
                 self._catcher.turns.lending.answer(sender, request)
             case requests.TellLoans():
                 self._catcher.turns.lending.take_answer(sender, request)
@@ -469,11 +471,17 @@ class Engine:
             change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
     def set_job_limit(
-        self, job_type: str, limit: JobAmount, max_format: int = LATEST_FORMAT, *, author: Author | None = None
+        self,
+        job_type: str,
+        limit: JobAmount,
+        max_format: int = LATEST_FORMAT,
+        *,
+        author: Author | None = None,
+        unchanged: tuple[str, ...] = (),
     ) -> None:
         """Limit a job type in the whole cluster, or remove its limit with `NO_JOBS`."""
         with logging_changes(self._tokens, author, ChangeKind.JOB_LIMIT):
-            self._job_limits.set_limit(job_type, limit, max_format)
+            self._job_limits.set_limit(job_type, limit, max_format, unchanged)
 
     def change_cluster_variable(
         self,
@@ -871,6 +879,20 @@ class Engine:
         instance_keys = self._messages.deliver(subscription_key, variables, message_key)
         self._execution.run()
         return instance_keys
+
+    def keep_message(self, subscription: MessageSubscription, variables: bytes) -> bool:
+        """Keep a direct message for a suspended instance, and return whether its variables fit."""
+        return self._messages.keep_direct(subscription, variables)
+
+    def delete_kept_messages(self, root_key: int, message_keys: set[int]) -> None:
+        """Delete a suspended tree's copies of some messages."""
+        kept_messages.delete_from_tree(self._tokens, root_key, message_keys)
+        self._execution.run()
+
+    def erase_kept_messages(self, message_keys: list[int]) -> None:
+        """Delete all copies of some messages in suspended trees, also on the other partitions."""
+        kept_messages.erase_copies(self._tokens, message_keys)
+        self._execution.run()
 
     def delete_messages(self, keys: MutableSequence[int]) -> int:
         """Take some keys from a list, delete their buffered messages, and return how many were deleted."""

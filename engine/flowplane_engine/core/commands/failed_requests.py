@@ -141,6 +141,8 @@ def list_subjects(request: requests.PartitionRequest) -> set[object]:
             return {request.key}
         case requests.ReturnMessage():
             return {request.delivery.message_key}
+        case requests.EraseCopies():
+            return {("copies", key) for key in request.message_keys}
         case requests.GrantShare():
             return {("grant", request.job_type)}
         case requests.ReportShare():

@@ -148,9 +148,14 @@ class JobLimits:
 
     # The first partition ----------------------------------------------------------------------------------------------
 
-    def set_limit(self, job_type: str, limit: JobAmount, max_format: int) -> None:
-        """Set a job type's limit, or remove it with `NO_JOBS`. Raises `CommandRejected`."""
+    def set_limit(self, job_type: str, limit: JobAmount, max_format: int, unchanged: tuple[str, ...]) -> None:
+        """Set a job type's limit but for the `unchanged` fields. `NO_JOBS` removes it. Raises `CommandRejected`."""
         shares = self._state.job_shares.own
+        if unchanged:
+            stored = shares[job_type].grant.limit if job_type in shares else NO_JOBS
+            limit = replace(limit, **{name: getattr(stored, name) for name in unchanged})
+            if limit == stored:
+                return
         if job_type not in shares:
             if limit == NO_JOBS:
                 raise CommandRejected(RejectionCode.NOT_FOUND, f"The job type {job_type!r} has no limit.")

@@ -201,6 +201,9 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
     if root.suspension is not None:
         entries.append((common_digest("suspended"), root.suspension.behind_since + page.shift, root.key))
         tallies.append((("suspended",), (), 1))
+        kept = root.suspension.list_messages()
+        entries += [(common_digest("keepers", name), 0, root.key) for name in {it.name for it in kept}]
+        entries += [(digest("kept message", str(key)), 0, root.key) for key in {it.message_key for it in kept}]
     for wait in page.waits:
         key = wait.key
         # Waits are grouped by their top-level process and their own one, so that pausing either reads no page.

@@ -195,3 +195,10 @@ class MarksChanged(Event, tag=143):
     """These slots of `core.waits.suspension_marks` have new times. 0 empties a slot."""
 
     times: dict[int, int]
+
+
+class KeptMessagesDeleted(Event, tag=144):
+    """A suspended tree gives up its copies of these messages."""
+
+    key: int
+    message_keys: list[int]

@@ -68,6 +68,7 @@ class DeliverMessage(_Request, tag=4):
     Attributes:
         sent_at: when the subscription would have got it without any delay; 0 before release 1.9.0.
         served_key: see `core.waits.progress.Peer`.
+        only_for: the process instance that a direct message is kept for. No other one may get it.
     """
 
     subscription_key: int
@@ -80,6 +81,7 @@ class DeliverMessage(_Request, tag=4):
     sent_at: int = 0
     expires_at: int = 0
     served_key: int = 0
+    only_for: int = 0
 
 
 class ReturnMessage(_Request, tag=5):
@@ -342,6 +344,12 @@ class ReportDrop(_Request, tag=42):
     key: int
 
 
+class EraseCopies(_Request, tag=43):
+    """The sender has erased these messages, so no suspended tree may keep them."""
+
+    message_keys: list[int]
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -351,6 +359,7 @@ PartitionRequest: TypeAlias = (
     | MarkFull
     | MarkKey
     | ReportDrop
+    | EraseCopies
     | DeliverMessage
     | ReturnMessage
     | DeliverSignal

@@ -77,6 +77,12 @@ def list_message_keys(state: State, name: str, correlation_key: str | None, afte
     return _list_next(state, in_memory, ("messages", *topic), after, last_key)
 
 
+def list_keeper_keys(state: State, name: str, after: int, last_key: int) -> list[int]:
+    """Return the next keys of the suspended trees that may keep a message with a name."""
+    in_memory = (key for key, suspension in state.suspended.items() if suspension.holds)
+    return _list_next(state, in_memory, ("keepers", name), after, last_key)
+
+
 def _list_next(state: State, in_memory: Iterable[int], name: tuple[str, ...], after: int, last_key: int) -> list[int]:
     on_disk = [key for _, key, _ in islice(state.pages.list_entries(*name, after=after), _PORTION)]
     if len(on_disk) == _PORTION:

@@ -60,6 +60,7 @@ class OrderAppliers:
             e.SharingChanged: self._change_sharing,
             e.InstanceSuspended: self._suspend,
             e.ArrivalKept: self._keep_arrival,
+            e.KeptMessagesDeleted: self._delete_kept,
             e.InstanceResumed: self._resume,
             e.MarksChanged: lambda event: change_marks(state, event.times),
         }
@@ -79,6 +80,11 @@ class OrderAppliers:
         suspension.behind_since = min(suspension.behind_since, event.arrival.time)
         suspension.size += measure_arrival(event.arrival)
         root.tree_size += measure_arrival(event.arrival)
+
+    def _delete_kept(self, event: e.KeptMessagesDeleted) -> None:
+        root = self._state.instances[event.key]
+        assert root.suspension is not None
+        self._state.set_suspension(root, root.suspension.copy_without(set(event.message_keys)))
 
     def _resume(self, event: e.InstanceResumed) -> None:
         root = self._state.instances[event.key]

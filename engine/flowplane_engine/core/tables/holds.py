@@ -79,6 +79,25 @@ class Suspension(msgspec.Struct, array_like=True, gc=False):
         """Whether the subscriptions that take every event must get no further ones."""
         return self.size >= MAX_SUSPENSION_BYTES
 
+    def list_messages(self) -> list[DeliverMessage]:
+        """Return the kept messages."""
+        contents = (arrival.content for hold in self.holds.values() for arrival in hold.arrivals)
+        return [content for content in contents if isinstance(content, DeliverMessage)]
+
+    def copy_without(self, message_keys: set[int]) -> Suspension:
+        """Return a copy that lacks some messages."""
+        copy = Suspension(self.began_at, self.behind_since)
+        for key, hold in self.holds.items():
+            left = [
+                arrival
+                for arrival in hold.arrivals
+                if not isinstance(arrival.content, DeliverMessage) or arrival.content.message_key not in message_keys
+            ]
+            if left or hold.due:
+                copy.holds[key] = replace(hold, arrivals=left)
+                copy.size += sum(map(measure_arrival, left))
+        return copy
+
     def shift(self, milliseconds: int) -> None:
         """Move the times back with the clock."""
         self.began_at = max(self.began_at - milliseconds, 1)

@@ -90,6 +90,11 @@ class Backlogs:
             messages.append(message)
         return True
 
+    def postpone(self, key: int, message: Message) -> None:
+        """Have a subscription get this message and the later ones when it has room again."""
+        if key not in self._state.backlogs:
+            self._tokens.emit(BacklogPostponed(key, message.name, message.correlation_key, message.key - 1))
+
     def end(self, key: int) -> None:
         """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
         if key in self._state.backlogs:
@@ -144,7 +149,10 @@ class Backlogs:
         is_short_lived = message.expires_at - message.published_at < _MIN_QUEUED_MS
         for backlog in self._state.backlogs.values():
             is_same_topic = backlog.name == message.name and backlog.correlation_key == message.correlation_key
-            if is_same_topic and message.key > backlog.after and (is_short_lived or self._is_moving(backlog.key)):
+            # A suspension may last for months, so `core.waits.retention` limits what stays for it.
+            if not is_same_topic or message.key <= backlog.after or has_full_receiver(self._state, backlog):
+                continue
+            if is_short_lived or self._is_moving(backlog.key):
                 return True
         return False
 

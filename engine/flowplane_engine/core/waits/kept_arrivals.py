@@ -43,7 +43,8 @@ def keep_arrival(tokens: Tokens, receiver: Receiver, arrival: Arrival) -> None:
         report_room(tokens, receiver)
         reason = (
             "The suspended instance has no room to keep more events. Further messages for its non-interrupting events "
-            "are refused, and Kafka sources skip them. Resume it, have those sent again, and resolve this incident."
+            "are refused, and Kafka sources skip them. Those that another process needs are buffered, and may expire. "
+            "Resume it, have the missing ones sent again, and resolve this incident."
         )
         tokens.raise_incident(receiver.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, receiver.key)
 
@@ -63,8 +64,12 @@ def take_room_report(tokens: Tokens, report: MarkFull) -> None:
         tokens.emit(RemoteSubscribed(replace(subscription, is_full=report.is_full)))
 
 
-def check_receivers(state: State, topic: Topic) -> None:
-    """Raise `CommandRejected` if a new message would go to a suspended tree that is full."""
+def find_full_receivers(state: State, topic: Topic) -> dict[str, int]:
+    """Return by process the subscriptions of full trees that a new message would go to.
+
+    Raises:
+        CommandRejected: no other process has a use for the message.
+    """
     receivers: dict[str, MessageSubscription | Subscribe] = {}
     for subscriptions in (state.remote_subscriptions, state.message_subscriptions):
         for process_id, queue in subscriptions.by_process(topic).items():
@@ -73,11 +78,25 @@ def check_receivers(state: State, topic: Topic) -> None:
                 receivers[process_id] = queue[key]
                 if not _is_served(queue[key]):
                     break
-    for process_id, receiver in receivers.items():
-        if _is_full(receiver):
-            reason = f"A suspended instance of {process_id!r} waits for this message, and has no room to keep more."
-            # Clients would take `NO_ROOM` for an overload, and hold back their other messages too.
-            raise CommandRejected(RejectionCode.INVALID_STATE, f"{reason} {FULL_SUSPENSION}")
+    full = {process_id: receiver.key for process_id, receiver in receivers.items() if _is_full(receiver)}
+    if full:
+        others = {*receivers, *state.message_starts.get(topic[0], ())} - full.keys()
+        if not others and not state.processes.may_wait_for(topic[0], besides=full):
+            raise _refuse(next(iter(full)))
+    return full
+
+
+def check_direct_message(receiver: MessageSubscription) -> None:
+    """Raise `CommandRejected` if a suspended tree has no room for a message that is only for this subscription."""
+    suspension = receiver.owner.root.suspension
+    if suspension is not None and suspension.is_full and (not receiver.is_once or _is_served(receiver)):
+        raise _refuse(receiver.process_id)
+
+
+def _refuse(process_id: str) -> CommandRejected:
+    """Clients would take `NO_ROOM` for an overload, and hold back their other messages too."""
+    reason = f"A suspended instance of {process_id!r} waits for this message, and has no room to keep more."
+    return CommandRejected(RejectionCode.INVALID_STATE, f"{reason} {FULL_SUSPENSION}")
 
 
 def has_full_receiver(state: State, backlog: BacklogPostponed) -> bool:

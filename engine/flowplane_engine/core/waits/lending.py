@@ -108,7 +108,7 @@ class Lending:
         return any(message_key in loans.deleted_keys for loans in self._state.loans.values())
 
     def _index(self, key: int, arrival: Arrival) -> None:
-        if isinstance(content := arrival.content, DeliverMessage) and self._state.outboxes:
+        if isinstance(content := arrival.content, DeliverMessage) and self._state.outboxes and not content.only_for:
             topic = find_topic(content)
             heappush(self._held.setdefault(topic, []), (arrival.time, key, content.message_key))
             self._held_until[topic] = max(self._held_until.get(topic, 0), content.expires_at)

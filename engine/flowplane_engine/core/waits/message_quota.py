@@ -8,12 +8,13 @@ from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABY
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES
-from flowplane_engine.core.waits.kept_arrivals import check_receivers
+from flowplane_engine.core.waits.kept_arrivals import find_full_receivers
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import Subscribe
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.topics import Topic
 
 # Beyond this share, the quota is reserved for names that use little of it, so a misspelt name cannot block the others.
@@ -21,18 +22,21 @@ SHARE_FOR_ANY_NAME: Final = 0.9
 _SMALL_SHARE: Final = 0.05
 
 
-def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool) -> None:
+def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool) -> dict[str, int] | None:
     """Raise `CommandRejected` if a message does not fit into the memory or the quota.
 
     A message that an instance waits for is preferred, because it helps that instance to end.
+    The result is that of `find_full_receivers`, if there can be any.
     """
     state = tokens.state
     memory_limits = tokens.budgets.memory_limits
-    name, correlation_key = topic
+    full = None
     if topic in state.message_subscriptions or topic in state.remote_subscriptions:
         remote_receivers = state.remote_subscriptions.get(topic)
         if state.suspended or (remote_receivers and _may_be_full(remote_receivers)):
-            check_receivers(state, topic)
+            full = find_full_receivers(state, topic)
+            if full and _are_all_receivers(state, topic, full):
+                _check_unawaited(tokens, topic, is_kept=True)
         if tokens.cells.full_outboxes:
             _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
@@ -44,7 +48,19 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
             if not ends_wait:
                 size += BYTES_OF_NEW_WORK
             memory_limits.check_growth(size)
-        return
+    else:
+        _check_unawaited(tokens, topic, is_kept=is_kept)
+    return full
+
+
+def _are_all_receivers(state: State, topic: Topic, full: dict[str, int]) -> bool:
+    waiting = {*state.message_subscriptions.by_process(topic), *state.remote_subscriptions.by_process(topic)}
+    return waiting == full.keys()
+
+
+def _check_unawaited(tokens: Tokens, topic: Topic, *, is_kept: bool) -> None:
+    state = tokens.state
+    name, correlation_key = topic
     tokens.check_new_work()
     started = [
         process_id

@@ -38,10 +38,10 @@ from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
 from flowplane_engine.core.waits.delayed import find_cause, list_available, may_lack_message
-from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
+from flowplane_engine.core.waits.kept_arrivals import check_direct_message, has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
-from flowplane_engine.core.waits.suspending import stop_for_dropped_event
+from flowplane_engine.core.waits.suspending import list_waits, stop_for_dropped_event
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -96,7 +96,7 @@ class MessageBroker:
             )
         state.pages.load_subscribers((name, correlation_key))
         is_kept = ttl_ms > 0 or self._retention.is_stalled
-        check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
+        full_receivers = check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
         # One instance of each process gets it.
         processes = {
             *state.message_subscriptions.by_process((name, correlation_key)),
@@ -112,6 +112,10 @@ class MessageBroker:
             message_id=message_id,
             traceparent=traceparent,
         )
+        if full_receivers:
+            for process_id, key in full_receivers.items():
+                processes.remove(process_id)
+                self.backlogs.postpone(key, message)
         self._offer(message, processes)
         if ttl_ms <= 0:
             self.expire(message)
@@ -171,6 +175,20 @@ class MessageBroker:
         if not self._catcher.check_room(subscription, variables) or self._turns.has_missed_deadline(subscription):
             return []
         return self.receive(subscription, variables, message_key)
+
+    def keep_direct(self, subscription: MessageSubscription, variables: bytes) -> bool:
+        """Keep a message for one suspended instance, and return whether it fits. Raises `CommandRejected`."""
+        check_direct_message(subscription)
+        if not self._catcher.check_room(subscription, variables):
+            return False
+        # Deletions and erasures find the copy by the key that it gets here.
+        message = self._add(subscription.name, subscription.correlation_key, variables, 1, traceparent="")
+        self._mark_received(message, subscription.process_id)
+        delivery = self._make_delivery(message, subscription)
+        delivery.only_for = subscription.owner.process_instance.key
+        self._turns.hold(subscription, delivery)
+        self._tokens.emit(MessageExpired(message.key))
+        return True
 
     def receive(self, subscription: MessageSubscription, variables: bytes, message_key: int) -> list[int]:
         """Trigger a subscription's event, and return a list with its process instance's key."""
@@ -422,6 +440,9 @@ class MessageBroker:
     def pass_on(self, delivery: DeliverMessage) -> None:
         """Give a message whose subscription has ended to the next one of its process here, or else return it."""
         state = self._state
+        if delivery.only_for:
+            self._pass_within_instance(delivery)
+            return
         if state.format >= OUTAGES_FORMAT:
             topic = (delivery.name, delivery.correlation_key)
             state.pages.load_subscribers(topic)
@@ -434,8 +455,20 @@ class MessageBroker:
                     return
         self.give_back(delivery)
 
+    def _pass_within_instance(self, delivery: DeliverMessage) -> None:
+        instance = self._state.instances.get(delivery.only_for)
+        for wait in list_waits(instance) if instance else ():
+            is_same_message = isinstance(wait, MessageSubscription) and wait.name == delivery.name
+            # A subscription from before the message has got a copy of its own.
+            if is_same_message and wait.key > delivery.message_key and wait.owner.process_instance is instance:
+                assert isinstance(wait, MessageSubscription)
+                self._turns.hold(wait, delivery)
+                return
+
     def give_back(self, delivery: DeliverMessage) -> None:
         """Return a message to its partition, which offers it to other instances."""
+        if delivery.only_for:
+            return
         home = partition_of_key(delivery.message_key)
         if home == self._state.partition:
             self.take_back(delivery)
@@ -446,7 +479,7 @@ class MessageBroker:
 
     def put_back(self, delivery: DeliverMessage) -> None:
         """Like `give_back`, but run no step on this partition."""
-        if partition_of_key(delivery.message_key) == self._state.partition:
+        if partition_of_key(delivery.message_key) == self._state.partition and not delivery.only_for:
             self._buffer_again(delivery)
         else:
             self.give_back(delivery)

@@ -53,7 +53,7 @@ class _SignalBody(Body):
 
 
 class _Correlation:
-    """One message on its way. It is never buffered."""
+    """One message on its way. It is never buffered, but with `all`, a suspended receiver keeps it."""
 
     def __init__(self, cluster: Cluster, body: _MessageBody) -> None:
         self._cluster = cluster
@@ -78,13 +78,8 @@ class _Correlation:
     async def send_to_all(self) -> list[Json]:
         """Each receiver gets a command of its own, so an error says how far the message has come."""
         subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
-        if processes:
-            subscriptions = [it for it in subscriptions if not it.get("suspended")]
         if len(subscriptions) > _MAX_RECEIVERS:
             raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
-        for subscription in subscriptions:
-            if subscription.get("suspended"):
-                raise self._refuse(f"The instance {subscription['instance']} waits for it, but is suspended")
         # A client that leaves must not stop the message halfway, since nobody would learn of that.
         sending = self._cluster.background.start(self._reach_each(subscriptions, processes))
         results, refusal = await asyncio.shield(sending)
@@ -141,8 +136,8 @@ class _Correlation:
             "maxResults": limit,
         }
         found = await self._cluster.read_view(f"POST {RECEIVERS_PATH}", body.message_name, query)
-        if any(it.get("suspended") for it in found["subscriptions"]):
-            # As in Camunda 7, a suspended instance does not keep a message from the others.
+        if not body.all and any(it.get("suspended") for it in found["subscriptions"]):
+            # As in Camunda 7, the one receiver is an active instance if there is any. A suspended one refuses.
             active = await self._cluster.read_view(
                 f"POST {RECEIVERS_PATH}", body.message_name, query | {"active": True}
             )
@@ -152,7 +147,7 @@ class _Correlation:
         return found["subscriptions"], found["processes"]
 
     async def _deliver(self, key: int) -> list[Json]:
-        command = Deliver(self._body.variables_in_result_enabled)
+        command = Deliver(self._body.variables_in_result_enabled, may_be_kept=self._body.all)
         if execution := await self._cluster.run(key, command, self._variables):
             return [_describe_result("Execution", "execution", execution)]
         return []

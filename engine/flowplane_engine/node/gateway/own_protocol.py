@@ -318,10 +318,11 @@ class NewLimits(OwnMessage):
 
 
 class NewJobLimit(OwnMessage):
-    """A job type's limit, or `NO_JOBS` to remove it."""
+    """A job type's limit, or `NO_JOBS` to remove it. The `unchanged` fields keep their stored values."""
 
     job_type: str
     limit: JobAmount
+    unchanged: tuple[str, ...] = ()
 
 
 class JobLimitList(OwnMessage):
@@ -371,6 +372,8 @@ class Removal(OwnMessage):
     correlation_key: str | None = None
     last_key: int | None = None
     is_dry_run: bool = False
+    # If this has the last key of each partition, the removal is for the messages that suspended instances keep.
+    kept_until: dict[int, int] = {}
 
 
 class Removed(OwnMessage):

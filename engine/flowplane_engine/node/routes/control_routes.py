@@ -12,9 +12,11 @@ from urllib.parse import parse_qs
 
 import msgspec
 from msgspec import UNSET
+from msgspec.structs import replace
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.gateway.calls.controls import MAX_SAMPLES
 from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, NewLimits, ProcessPause, Removal, Removed
@@ -261,7 +263,7 @@ async def _remove(
     return {
         "count": sum(part.count for part in parts),
         "samples": samples[:MAX_SAMPLES],
-        "preview_id": checksum + "-".join(str(part.last_key) for part in parts),
+        "preview_id": checksum + "-".join(str(part.last_key) for part in parts[: len(removals)]),
     }
 
 
@@ -278,6 +280,12 @@ async def _ask_partitions(call: str, request: GatewayRequest, removals: list[Rem
         for removal in removals:
             part = await request.handlers[call](removal)
             parts.append(part)
+        if call == "DeleteMessages" and _may_have_suspensions(request):
+            # The copies go last, since an instance that loses one takes the next message from the buffer.
+            last_keys = {removal.partition: part.last_key for removal, part in zip(removals, parts, strict=True)}
+            for removal in removals:
+                part = await request.handlers[call](replace(removal, kept_until=last_keys))
+                parts.append(part)
     except (Refused, *NODE_ERRORS) as error:
         count = sum(part.count for part in parts)
         if is_dry_run or not count:
@@ -290,3 +298,9 @@ async def _ask_partitions(call: str, request: GatewayRequest, removals: list[Rem
             times = [since, node.clock.read_ms(), *(time for part in parts for time in part.times)]
             request.cancellations.add(CancellationReport(request.name, request.actor_id, min(times), max(times)))
     return parts
+
+
+def _may_have_suspensions(request: GatewayRequest) -> bool:
+    """A missing node hides the common format, but a partition that has reached it proves it too."""
+    formats = (replica.state.format for replica in request.node.replicas.values())
+    return max(request.node.find_common_format(), *formats) >= OUTAGES_FORMAT

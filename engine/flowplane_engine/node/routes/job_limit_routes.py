@@ -1,8 +1,9 @@
 """The routes of job limits. A job type may contain any character, so it is in the body and not in the path."""
 
-from typing import Annotated, TypeAlias, TypedDict
+from typing import Annotated, Final, TypeAlias, TypedDict
 
 import msgspec
+from msgspec import UNSET, UnsetType
 
 from flowplane_engine.core.flow.job_limits import check_limit_support
 from flowplane_engine.core.records.requests import NO_JOBS, JobAmount
@@ -14,7 +15,8 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Process, Router, Since, Spread
 from flowplane_engine.protocol.types import Input, about
 
-_Count: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about(nullable=True)] | None
+_Count: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about(nullable=True)] | UnsetType | None
+_NUMBERS: Final = ("concurrent", "per_period", "period_ms")
 
 route = Router[GatewayRequest](Since("1.8.0", "has no job limits"), process=Process.NODE, spread=Spread.OWN_CELL)
 
@@ -26,11 +28,11 @@ class LimitedType(Input, kw_only=True):
 
 
 class JobLimitInput(LimitedType, kw_only=True):
-    """The whole limit of a job type. It needs a number or a pause, and takes only one of the two rates."""
+    """The whole limit of a job type. It takes only one of the two rates. `is_paused` alone keeps the numbers."""
 
-    concurrent_jobs: Annotated[_Count, about("How many jobs all workers together may have at once.")] = None
-    jobs_per_second: Annotated[_Count, about("How many jobs all workers together may get within any second.")] = None
-    jobs_per_minute: Annotated[_Count, about("The same within any minute.", since="1.9.0")] = None
+    concurrent_jobs: Annotated[_Count, about("How many jobs all workers together may have at once.")] = UNSET
+    jobs_per_second: Annotated[_Count, about("How many jobs all workers together may get within any second.")] = UNSET
+    jobs_per_minute: Annotated[_Count, about("The same within any minute.", since="1.9.0")] = UNSET
     is_paused: Annotated[
         bool | None, about("If true, workers get no jobs. By default it stays as it is.", since="1.9.0")
     ] = None
@@ -67,19 +69,24 @@ async def set_job_limit(request: GatewayRequest, body: JobLimitInput) -> JobLimi
     """
     if body.jobs_per_second and body.jobs_per_minute:
         raise Refused("A limit takes a number of jobs a second or a minute, but not both.")
-    is_paused = body.is_paused
-    if is_paused is None:
-        is_paused = (await request.handlers["ListJobLimits"](Done())).limits.get(body.type, NO_JOBS).is_paused
     rate = body.jobs_per_minute or body.jobs_per_second or 0
-    limit = JobAmount(body.concurrent_jobs or 0, rate, MINUTE_MS if body.jobs_per_minute else SECOND_MS, is_paused)
+    period_ms = MINUTE_MS if body.jobs_per_minute else SECOND_MS
+    limit = JobAmount(body.concurrent_jobs or 0, rate, period_ms, bool(body.is_paused))
+    # The partition fills these in, so that a simultaneous change of them is not lost.
+    unchanged: tuple[str, ...] = ()
+    if body.is_paused is None:
+        unchanged = ("is_paused",)
+    elif body.concurrent_jobs is body.jobs_per_second is body.jobs_per_minute is UNSET:
+        unchanged = _NUMBERS
     # The first partition's leader may be the node that runs an earlier release.
-    check_limit_support(request.node.first_replica.state, limit, request.node.find_common_format())
-    if limit == NO_JOBS:
+    needed = JobAmount(is_paused=True) if unchanged == _NUMBERS else limit
+    check_limit_support(request.node.first_replica.state, needed, request.node.find_common_format())
+    if needed == NO_JOBS and not (await _read_limit(request, body.type)).is_paused:
         raise Refused("A limit needs a number of concurrent jobs, a number of jobs a second or a minute, or a pause.")
     if body.type == NATIVE_USER_TASK_TYPE:
         raise Refused("User tasks cannot have a limit, because no worker activates them.")
-    await request.handlers["SetJobLimit"](NewJobLimit(body.type, limit))
-    return _describe(body.type, limit)
+    await request.handlers["SetJobLimit"](NewJobLimit(body.type, limit, unchanged))
+    return _describe(body.type, await _read_limit(request, body.type))
 
 
 @route("POST", "job-limits/deletion")
@@ -90,6 +97,11 @@ async def delete_job_limit(request: GatewayRequest, body: LimitedType) -> JobLim
     """
     await request.handlers["SetJobLimit"](NewJobLimit(body.type, NO_JOBS))
     return _describe(body.type, NO_JOBS)
+
+
+async def _read_limit(request: GatewayRequest, job_type: str) -> JobAmount:
+    limits: dict[str, JobAmount] = (await request.handlers["ListJobLimits"](Done())).limits
+    return limits.get(job_type, NO_JOBS)
 
 
 def _describe(job_type: str, limit: JobAmount) -> JobLimit:

@@ -186,7 +186,9 @@ def _plan_setting(change: Change, current: Fields | None, wanted: Fields) -> Und
     whole = _make_body(wanted)
     changed = _make_body(dict(wanted.items() - (current or {}).items()))
     steps: dict[str, UndoStep] = {
-        ChangeKind.JOB_LIMIT: _make_step("set_job_limit", body=whole | {"type": subject}),
+        ChangeKind.JOB_LIMIT: _make_step(
+            "set_job_limit", body=_choose_limit_fields(whole, changed) | {"type": subject}
+        ),
         ChangeKind.PROCESS_PAUSE: _make_step("pause_process" if whole.get("is_paused") else "resume_process", subject),
         ChangeKind.LIMITS: _make_step("set_engine_limits", body=changed),
         ChangeKind.RETENTION: _make_step("change_retention", body=changed),
@@ -198,6 +200,13 @@ def _plan_setting(change: Change, current: Fields | None, wanted: Fields) -> Und
         ChangeKind.PERFORMANCE: _make_step("set_performance_settings", subject, whole),
     }
     return steps[change.kind]
+
+
+def _choose_limit_fields(whole: Json, changed: Json) -> Json:
+    """A job type's pause and its numbers are changed apart, so the one that stays is not sent."""
+    if changed.keys() == {"is_paused"}:
+        return changed
+    return {name: value for name, value in whole.items() if name != "is_paused" or name in changed}
 
 
 def _make_step(operation: str, name: str = "", body: Json | None = None) -> UndoStep:

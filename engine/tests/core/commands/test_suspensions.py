@@ -7,7 +7,9 @@ from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
-from flowplane_engine.core.tables.instances import Incident, Timer
+from flowplane_engine.core.state.listings import list_keeper_keys
+from flowplane_engine.core.tables.instances import Incident, MessageSubscription, Timer
+from flowplane_engine.core.waits.kept_messages import MessageSelection
 from tests.core.paging import Stores, page_out
 from tests.core.scenario import NOON, Scenario
 from tests.core.twins import Twins
@@ -147,6 +149,108 @@ def test_an_event_in_time_beside_a_late_job_lets_their_scope_complete(event, bef
     scenario.complete("work")
 
     assert scenario.jobs() == ["ship"]
+
+
+def fill_beside_another_process(partition):
+    cluster = Outages(
+        model(b.service_task("work"), handler(A, interrupting=False)),
+        model(b.end("unused"), [b.start("on", b.message("A")), b.end("noted")], process_id="other"),
+    )
+    key = cluster.start(partition, {"id": KEY})
+    cluster.do(partition, "suspend_instance", key)
+    cluster.run()
+    for _ in range(4):
+        cluster.publish("A", KEY, LARGE)
+    cluster.run()
+    return cluster, key
+
+
+@pytest.mark.parametrize("partition", [HOME, AWAY])
+def test_a_full_instance_leaves_a_message_to_another_process_and_gets_it_later(partition):
+    cluster, key = fill_beside_another_process(partition)
+
+    cluster.publish("A", KEY)
+
+    cluster.run(30)
+    assert (cluster.path.count("noted"), cluster.path.count("handled")) == (5, 0)
+    cluster.crash(HOME)
+    cluster.do(partition, "resume_instance", key)
+    cluster.run(5)
+    assert (cluster.path.count("noted"), cluster.path.count("handled")) == (5, 5)
+
+
+@pytest.mark.parametrize("partition", [HOME, AWAY])
+def test_what_other_processes_leave_for_a_full_instance_is_bounded(partition):
+    cluster, _ = fill_beside_another_process(partition)
+
+    for _ in range(12):
+        cluster.publish("A", KEY, LARGE)
+    cluster.run(30)
+
+    # A third of 8 MB holds nine.
+    assert len(cluster.leaders[HOME].state.messages) == 9
+
+
+def keep_directly(scenario, variables=b"{}"):
+    first = next(it for it in scenario.engine.state.waits.values() if isinstance(it, MessageSubscription))
+    scenario.do(scenario.engine.keep_message, first, variables)
+
+
+def test_kept_direct_messages_reach_the_next_wait_of_their_instance_and_no_other_instance():
+    scenario, key = start_suspended(model(b.catch("one", A), b.catch("two", A), b.service_task("work")))
+    scenario.start({"id": KEY})
+    for _ in range(3):
+        keep_directly(scenario)
+
+    resume(scenario, key)
+
+    assert scenario.active() == ["one", "work"]
+
+
+def test_direct_messages_beyond_the_limit_are_refused():
+    scenario, _ = start_suspended(PAY)
+    for _ in range(4):
+        keep_directly(scenario, b'{"text": "%b"}' % LARGE["text"].encode())
+
+    with pytest.raises(CommandRejected, match="no room to keep more"):
+        keep_directly(scenario)
+
+
+@pytest.mark.parametrize("partition", [HOME, AWAY])
+def test_an_erased_message_leaves_no_copy_and_its_instance_waits_for_the_next(partition):
+    cluster, key = suspend_in_cluster(model(b.catch("wait", A), b.end("shipped")), partition)
+    message_key = cluster.do(HOME, "publish_message", "A", KEY, b'{"name": "Lovelace"}')
+    cluster.run(30)
+
+    cluster.do(HOME, "erase_kept_messages", [message_key])
+
+    cluster.run()
+    cluster.crash(partition)
+    assert b"Lovelace" not in cluster.leaders[partition].snapshot()
+    cluster.do(partition, "resume_instance", key)
+    cluster.run(1)
+    assert "shipped" not in cluster.path
+    cluster.publish("A", KEY)
+    cluster.run(1)
+    assert "shipped" in cluster.path
+
+
+def test_a_kept_message_is_found_and_erased_on_disk(tmp_path):
+    with Stores(tmp_path) as stores:
+        scenario = Twins(stores, Random(1), PAY)
+        key = scenario.start({"id": KEY})
+        scenario.do(scenario.engine.suspend_instance, key)
+        scenario.publish("A", KEY)
+        state = scenario.twin.state
+        page_out(state)
+        assert list_keeper_keys(state, "A", 0, state.last_key) == [key]
+        (copy,) = MessageSelection("A", KEY, {1: state.last_key}).list_copies(state, key)
+
+        scenario.do(scenario.engine.erase_kept_messages, [copy.message_key])
+
+        resume(scenario, key)
+        assert scenario.active() == ["pay"]
+        scenario.check()
 
 
 def test_a_signal_beyond_the_limit_raises_an_incident():

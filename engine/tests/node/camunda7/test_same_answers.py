@@ -278,7 +278,7 @@ def test_a_suspended_instance_gives_no_task_and_takes_no_message(api, name):
 
 
 @pytest.mark.parametrize("to_all", [False, True])
-def test_a_message_passes_over_a_suspended_instance_for_an_active_one(api, name, to_all):
+def test_a_suspended_instance_does_not_keep_a_message_from_an_active_one(api, name, to_all):
     api.deploy(model(name, RECEIVE))
     suspended, _ = (api.start(name) for _ in range(2))
     api.put(f"process-instance/{suspended}/suspended", suspended=True)

@@ -98,6 +98,11 @@ def _restore_suspension(
         restore_entry(state, state.holds, key, hold)
 
 
+def _plan_deletion(state: State, event: e.KeptMessagesDeleted) -> Undo:
+    root = state.instances[event.key]
+    return _restore_suspension, root, root.suspension, root.resumed_at, {}
+
+
 def _plan_kept_arrival(state: State, event: e.ArrivalKept) -> Undo:
     root = state.instances[event.owner_key].root
     suspension = state.suspended[root.key]
@@ -116,6 +121,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.InstanceSuspended: _plan_suspension,
     e.InstanceResumed: _plan_suspension,
     e.ArrivalKept: _plan_kept_arrival,
+    e.KeptMessagesDeleted: _plan_deletion,
     e.MarksChanged: lambda state, event: (change_marks, {it: state.suspension_marks.get(it, 0) for it in event.times}),
     e.TimerHeld: _plan_timer,
     e.StepDelayed: _plan_timer,

@@ -11,7 +11,8 @@ from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.records.changes import ChangeKind
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.state.listings import list_instance_keys, list_message_keys
+from flowplane_engine.core.state.listings import list_instance_keys, list_keeper_keys, list_message_keys
+from flowplane_engine.core.waits.kept_messages import MessageSelection
 from flowplane_engine.node.gateway.calls.change_log import find_author
 from flowplane_engine.node.gateway.own_protocol import ClusterVariableList, Done, JobLimitList, NewLimits, Removed
 from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
@@ -66,7 +67,12 @@ class ControlCalls:
         partition = self._partition
         max_format = partition.host.find_common_format()
         await partition.submit(
-            partition.engine.set_job_limit, request.job_type, request.limit, max_format, author=find_author()
+            partition.engine.set_job_limit,
+            request.job_type,
+            request.limit,
+            max_format,
+            author=find_author(),
+            unchanged=request.unchanged,
         )
         return Done()
 
@@ -116,7 +122,9 @@ class ControlCalls:
         keys = list(request.messages)
         while keys:
             await partition.submit(partition.engine.delete_messages, keys)
-        if not request.messages:
+        if request.messages:
+            await partition.submit(partition.engine.erase_kept_messages, request.messages)
+        else:
             sizes = []
             if request.pads:
                 sizes = [PADDING_BYTES] * PADDING_RECORDS
@@ -128,6 +136,8 @@ class ControlCalls:
         """Delete the messages that are kept now."""
         partition = self._partition
         partition.check_leading()
+        if request.kept_until:
+            return await self._delete_kept_messages(request)
         state = partition.engine.state
         last_key = request.last_key or state.last_key
         keys = await _collect(partial(list_message_keys, state, request.name, request.correlation_key), last_key)
@@ -138,6 +148,26 @@ class ControlCalls:
             removed.count = len(keys)
         while keys and not request.is_dry_run:
             removed.count += await partition.submit(partition.engine.delete_messages, keys)
+        await partition.wait_for_disk()
+        return removed
+
+    async def _delete_kept_messages(self, request: Removal) -> Removed:
+        partition = self._partition
+        state = partition.engine.state
+        selection = MessageSelection(request.name, request.correlation_key, request.kept_until)
+        removed = Removed(0, [], request.kept_until[request.partition])
+        for root_key in await _collect(partial(list_keeper_keys, state, request.name), state.last_key):
+            copies = selection.list_copies(state, root_key)
+            # The other ones were counted in their buffers.
+            expired = [it for it in copies if it.expires_at <= partition.read_ms()]
+            removed.count += len(expired)
+            samples = expired[: MAX_SAMPLES - len(removed.samples)]
+            removed.samples += [it.correlation_key[:_MAX_SAMPLE_LENGTH] for it in samples]
+            if copies and not request.is_dry_run:
+                keys = {it.message_key for it in copies}
+                await partition.submit(partition.engine.delete_kept_messages, root_key, keys)
+            else:
+                await asyncio.sleep(0)
         await partition.wait_for_disk()
         return removed
 

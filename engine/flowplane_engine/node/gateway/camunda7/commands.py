@@ -89,6 +89,7 @@ class Deliver(_Command):
     """Gives a message to a subscription. The response is empty if that no longer waits."""
 
     returns_variables: bool
+    may_be_kept: bool = False
 
 
 class ReadVariables(_Command):

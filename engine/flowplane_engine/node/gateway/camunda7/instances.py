@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
@@ -86,7 +87,10 @@ async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) ->
         subscription = engine.state.find_wait(call.key)
         if subscription is None:
             return b""
-        if not engine.deliver_message(call.key, variables, 0):
+        if command.may_be_kept and isinstance(subscription, MessageSubscription) and subscription.owner.root.suspension:
+            if not engine.keep_message(subscription, variables):
+                return None
+        elif not engine.deliver_message(call.key, variables, 0):
             return None
         instance = subscription.owner.process_instance
         described: Json = {
