@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.commands.deployments import kind_of
+from flowplane_engine.core.commands.deployments import identify_model
 from flowplane_engine.core.records.changes import FileOrigin
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
 from flowplane_engine.previews.bundles import read_deployed
@@ -34,7 +34,8 @@ class LaterWork:
 
     def check(self, model: Model, content: bytes, origin: FileOrigin, base_sha256: str) -> list[ModelWarning]:
         """Warn unless the latest version is the file's base, or has come from the same draft or cluster."""
-        keys = self._state.catalogue.list_keys(kind_of(model), model.id)
+        kind, model_id = identify_model(model)
+        keys = self._state.catalogue.list_keys(kind, model_id)
         if not keys:
             return []
         latest = max(keys)
@@ -42,7 +43,7 @@ class LaterWork:
         digests = {version: self._digest(keys[version], is_needed=version == latest) for version in sorted(keys)[::-1]}
         if digests[latest] == own_digest:
             return []
-        name = repr(show_text(model.id))
+        name = repr(show_text(model_id))
         if same := [version for version, digest in digests.items() if digest == own_digest]:
             return _warn(
                 f"This file is version {same[0]} of {name}. Deploying it undoes {_name_after(same[0], latest)}."

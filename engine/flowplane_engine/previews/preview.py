@@ -8,6 +8,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.commands.deployments import (
+    identify_model,
     identify_preview,
     is_camunda7,
     kind_of,
@@ -159,7 +160,7 @@ class Previewer:
         for model in models:
             tags = _read_tags(model)
             links["defines"] += [*tags, *(name_tagged(target, tag) for target, tag in tags.items() if tag)]
-            if isinstance(model, DecisionFile):
+            if isinstance(model, DecisionFile) and not model.is_single_decision:
                 links["defines"].append(f"DMN file:{model.id}")
         needs = (need for model in models if isinstance(model, Process) for need in list_needs(state, model))
         for need in islice(needs, self._max_problems):
@@ -234,7 +235,7 @@ class Previewer:
         kind, catalogue = kind_of(model), state.catalogue
         shown = _describe_model(model)
         shown["version"] = version = catalogue.next_version(kind, model.id)
-        if not (key := catalogue.find_latest(kind, model.id)):
+        if not (key := catalogue.find_latest(*identify_model(model))):
             return shown
         shown["latest_version"] = latest = catalogue.identify(key)[1]
         before = state.latest[model.id].xml if isinstance(model, Process) else state.resources.by_key[key].content

@@ -8,10 +8,10 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.commands.deployments import kind_of
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.records.changes import Change, ChangeKind, FileOrigin, NewVersion, choose_id, encode_fields
 from flowplane_engine.core.records.events import SignalBroadcast
+from flowplane_engine.core.records.requests import AddDecisions
 from flowplane_engine.core.tables.job_shares import MINUTE_MS, SECOND_MS
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -26,7 +26,12 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
 
 _MAX_NAME_LENGTH: Final = 300
-_NOUNS: Final = {ResourceKind.PROCESS: "process", ResourceKind.DMN_FILE: "DMN file", ResourceKind.FORM: "form"}
+_NOUNS: Final = {
+    ResourceKind.PROCESS: "process",
+    ResourceKind.DMN_FILE: "DMN file",
+    ResourceKind.DECISION: "decision",
+    ResourceKind.FORM: "form",
+}
 # No variable's name has a space.
 TENANT_SUFFIX: Final = " (tenant)"
 
@@ -99,8 +104,7 @@ def log_deployment(tokens: Tokens, author: Author | None, deployed: Sequence[Dep
     versions = []
     for item in deployed:
         if item.is_new:
-            kind = kind_of(item.model)
-            model_id, _ = catalogue.identify(item.model.key)
+            kind, model_id, _ = _identify(tokens.state, item.model.key)
             previous_key = catalogue.find_latest(kind, model_id, without=item.model.key)
             origin = author.origins.get(item.resource_name, FileOrigin())
             versions.append(NewVersion(kind, model_id, item.model.key, previous_key, origin))
@@ -131,9 +135,17 @@ def erase_changes(tokens: Tokens, ids: Container[int], *, with_names: bool) -> N
             _emit(tokens, erased)
 
 
+def _identify(state: State, key: int) -> tuple[ResourceKind, str, int]:
+    """Name a version by its file, or by its decision where that identifies it (`DecisionFile.is_single_decision`)."""
+    file, *decisions = state.catalogue.deployed.get(key) or state.catalogue.deleted[key]
+    resource = state.resources.by_key.get(key)
+    if len(decisions) == 1 and isinstance(resource, AddDecisions) and resource.is_camunda7:
+        return decisions[0]
+    return file
+
+
 def _describe_versions(state: State, keys: Iterable[int]) -> Fields | None:
-    catalogue = state.catalogue
-    names = [(catalogue.deployed.get(key) or catalogue.deleted[key])[0] for key in keys if key]
+    names = [_identify(state, key) for key in keys if key]
     return {name_version(kind, model_id): str(version) for kind, model_id, version in names} or None
 
 

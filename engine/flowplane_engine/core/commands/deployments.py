@@ -139,9 +139,10 @@ class Deployments:
         if any(isinstance(model, Process) and model.has_job_priorities for model in models):
             needed = FLOW_CONTROL_FORMAT
             feature = "Job priorities"
-        if any(not isinstance(model, Form) and model.has_marked_names for model in models):
-            needed = OUTAGES_FORMAT
-            feature = "Names with combining marks"
+        for model in models:
+            if not isinstance(model, Form) and model.newest_feature:
+                needed = OUTAGES_FORMAT
+                feature = model.newest_feature
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 
@@ -203,6 +204,9 @@ class Deployments:
         match model:
             case Process():
                 return self._state.latest[model.id]
+            case DecisionFile() if model.is_camunda7:
+                # Other files may have the same id.
+                return self._state.resources.latest_decisions[model.decisions[0].id].file
             case DecisionFile():
                 return self._state.resources.latest_files[model.id]
             case Form():
@@ -378,6 +382,13 @@ def kind_of(model: Model | AddForm) -> ResourceKind:
     return ResourceKind.FORM
 
 
+def identify_model(model: Model) -> tuple[ResourceKind, str]:
+    """Return the kind and the id under which the catalogue lists the versions that a model replaces."""
+    if isinstance(model, DecisionFile) and model.is_single_decision:
+        return ResourceKind.DECISION, model.decisions[0].id
+    return kind_of(model), model.id
+
+
 def is_camunda7(model: Model | AddForm) -> bool:
     """Return whether a model is read as Camunda 7. Forms are the same in both dialects."""
     return isinstance(model, Process | DecisionFile) and model.is_camunda7
@@ -409,7 +420,7 @@ def identify_preview(state: State, models: Sequence[Model]) -> str:
     """Return a text that changes with the models' files, and with the versions that they would replace."""
     names = set()
     for model in models:
-        names.add((kind_of(model), model.id))
+        names.add(identify_model(model))
         names.update(_list_callable(model))
     keys = sorted(state.catalogue.find_latest(*name) for name in names)
     files = sorted(hashlib.sha256(content).hexdigest() for content in set(map(_content_of, models)))
@@ -501,7 +512,8 @@ def _check_deployment(read: list[tuple[str, Model]], changed: list[Model]) -> No
     problem = ""
     files: dict[tuple[str, str], list[str]] = {}
     for name, model in read:
-        files.setdefault((_KINDS[type(model)], model.id), []).append(name)
+        if not (isinstance(model, DecisionFile) and model.is_single_decision):
+            files.setdefault((_KINDS[type(model)], model.id), []).append(name)
         if isinstance(model, DecisionFile):
             for decision in model.decisions:
                 files.setdefault(("decisions", decision.id), []).append(name)

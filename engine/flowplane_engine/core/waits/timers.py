@@ -16,9 +16,11 @@ from flowplane_engine.languages.bpmn.times import (
     CycleOver,
     Schedule,
     count_used,
+    is_interval,
     is_recent_interval,
     next_due,
     read_cycle,
+    read_interval,
     respell,
 )
 from flowplane_engine.languages.feel import due_time
@@ -42,6 +44,8 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule | N
             return _read_cycle(element, str(value).strip(), now)
         time = value
         if isinstance(value, str):
+            if element.camunda7 is not None and is_interval(value):
+                return Schedule(max(read_interval(value, now), now), "", 0)
             time = respell(value)
         return Schedule(max(due_time(time, now), now), "", 0)
     except CycleOver:

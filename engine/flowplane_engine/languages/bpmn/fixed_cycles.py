@@ -49,3 +49,24 @@ def find_occurrence(cycle: str, after: int) -> Occurrence:
             return Occurrence(due, number)
         due = due_time(interval, due)
     raise ValueError(f"the cycle began too long ago: {cycle}")
+
+
+def count_back(end: int, interval: str, limit: int | None, now: int) -> Occurrence:
+    """Return the next time of a cycle that is counted from its end, and how many follow. Raises `ValueError`."""
+    length = due_time(interval, 0)
+    if length <= 0:
+        raise ValueError(f"an interval must be positive: {interval}")
+    if not _MONTHS.match(interval):
+        number = (end - now) // length
+        if limit is not None:
+            number = min(number, limit)
+        return Occurrence(end - number * length, number)
+    due = end
+    for number in range(_MAX_ADDITIONS):
+        earlier = due_time(f"-{interval}", due)
+        if number == limit or earlier <= now:
+            return Occurrence(due, number)
+        if due_time(interval, earlier) != due:
+            raise ValueError("a timer counts forwards, so each month must have the day of its end")
+        due = earlier
+    raise ValueError("the cycle ends too late")

@@ -315,7 +315,7 @@ class Process:
         may_read: the answers of `may_process_read` so far, by the names of variables.
         warnings: what it asks for that will not be done; only while it is being deployed.
         bound: the versions in its deployment that its bindings may ask for (`core.flow.bindings`); given at deployment.
-        has_marked_names: its FEEL has a name that releases before 1.9.0 cannot read.
+        newest_feature: what releases before 1.9.0 cannot read in it, as a plural, or "".
         recent_feature: what releases before 1.7.0 cannot read in its texts, as a plural, or ""; as `warnings`.
         resource_name: the name of its file; given at deployment.
         start_messages: the names of the messages that start it, with their start events' indexes; given at deployment.
@@ -343,7 +343,7 @@ class Process:
     start_form_binding: Binding | None = None
     bound: dict[str, int] = field(default_factory=dict)
     recent_feature: str = ""
-    has_marked_names: bool = False
+    newest_feature: str = ""
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
     is_camunda7: bool = False

@@ -120,7 +120,7 @@ def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
         check_process(source.warnings, node)
         check_portability(draft)
     draft.process.recent_feature = source.recent_feature
-    draft.process.has_marked_names = source.has_marked_names
+    draft.process.newest_feature = source.newest_feature
     draft.process.warnings = source.warnings.take()
     return draft
 

@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import Final, NamedTuple
 
 from flowplane_engine.languages.bpmn.cron import has_years, is_cron, is_extended, next_occurrence, respell_quartz
-from flowplane_engine.languages.bpmn.fixed_cycles import find_occurrence, is_fixed, write_cycle
+from flowplane_engine.languages.bpmn.fixed_cycles import count_back, find_occurrence, is_fixed, write_cycle
 from flowplane_engine.languages.feel import due_time, parse_temporal
 from flowplane_engine.languages.feel.days import DAY, MILLISECOND, add_months, day_of, offset_at
 from flowplane_engine.languages.feel.temporal import DateTime
@@ -17,6 +17,8 @@ FOREVER: Final = -1
 _MAX_LENGTH: Final = 200
 # R3/PT10S: three times, every ten seconds; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
 _CYCLE: Final = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>.+)/)?(?P<interval>P[^/]+)")
+# Camunda 7 also reads R3/PT10S/2030-01-01T00:00:00Z: until then; and a start and an end as the first interval.
+_CYCLE_WITH_END: Final = re.compile(r"R(?P<times>\d{0,18})/(?P<first>[^/]+)/(?P<end>\d[^/]+)")
 _ZONE_NAME: Final = re.compile(r"(\[.*\]|@.*(?=/[Pp][\dTt])|@.*)")
 _SHORT_OFFSET: Final = re.compile(r"(T[\d:.]+[-+]\d\d)(\d\d)?(?![\d:])")
 _WITHOUT_OFFSET: Final = re.compile(r"(T[\d:.]+)\[(.+)\]")
@@ -63,6 +65,8 @@ def read_cycle(text: str, now: int, *, is_camunda7: bool = False) -> Schedule:
                 raise ValueError(text)
             text = respell_quartz(text)
         return Schedule(next_occurrence(text, now), text, FOREVER)
+    if is_camunda7 and (found := _CYCLE_WITH_END.fullmatch(respell(text))):
+        return _read_cycle_with_end(found["times"], found["first"], due_time(found["end"], now), now)
     found = _CYCLE.fullmatch(respell(text))
     if found is None or int(found["times"] or 1) < 1:
         raise ValueError(text)
@@ -86,6 +90,34 @@ def read_cycle(text: str, now: int, *, is_camunda7: bool = False) -> Schedule:
     if start:
         first = max(due_time(start, now), now)
     return Schedule(first, interval, repetitions)
+
+
+def _read_cycle_with_end(times: str, first: str, end: int, now: int) -> Schedule:
+    if not first.startswith("P"):
+        return read_cycle(f"R{times}/{first}/PT{Decimal(end - due_time(first, now)) / 1000}S", now, is_camunda7=True)
+    if end < now:
+        raise CycleOver(first)
+    start = count_back(end, first, int(times) if times else None, now)
+    return Schedule(start.due, write_cycle(start.due, first), start.number)
+
+
+def has_end(text: str) -> bool:
+    """Return whether a text is a cycle that names its end."""
+    return bool(_CYCLE_WITH_END.fullmatch(respell(text)))
+
+
+def is_interval(text: str) -> bool:
+    """Return whether a text has several parts of ISO 8601. Camunda 7 accepts that in place of a duration."""
+    return "/" in _ZONE_NAME.sub("", text[:_MAX_LENGTH])
+
+
+def read_interval(text: str, now: int) -> int:
+    """Return the end of such an interval, or the first time of a cycle. Raises `ValueError` or `OverflowError`."""
+    text = respell(text)
+    if text.startswith("R"):
+        return read_cycle(text, now, is_camunda7=True).due
+    start, end = text.split("/")
+    return due_time(end, due_time(start, now))
 
 
 def next_due(interval: str, previous: int, now: int) -> int:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 EMPTY_CELL: Final = "= null"
 
 _TYPES: Final = ("string", "boolean", "integer", "long", "double", "date")
-_NUMBER: Final = re.compile(r"[-+]?[0-9]{1,30}(\.[0-9]{1,30})?")
+_NUMBER: Final = re.compile(r"[-+]?[0-9]{1,30}(\.[0-9]{1,30})?([eE][-+]?[0-9]{1,2})?")
 _LIST: Final = "Object:java.util.ArrayList"
 _POLICIES_WITH_LISTS: Final = (HitPolicy.COLLECT, HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER)
 
@@ -74,7 +74,7 @@ def _list_cells(found: EvaluatedDecision) -> list[dict[str, tuple[Any, str]]]:
     if table.aggregation is Aggregation.COUNT:
         return [{first.name: (found.result, "integer")}]
     if found.result is None and (table.aggregation or not found.matches):
-        return []
+        return [{}] if found.matches else []
     if table.aggregation or not found.matches:
         # Without a match, these are the default outputs of a Camunda 8 table.
         values = found.result if len(table.outputs) > 1 else {first.name: found.result}

@@ -6,10 +6,11 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.dialects import local_name, read_setting
+from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.problems import Problems, shorten
-from flowplane_engine.languages.bpmn.reading.source import MAX_EXPRESSION_LENGTH, NULL, RECENT_FEEL
+from flowplane_engine.languages.bpmn.reading.source import MARKED_NAMES, MAX_EXPRESSION_LENGTH, NULL, RECENT_FEEL
 from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL
+from flowplane_engine.languages.dmn.camunda7_cells import FeelCondition, JuelCondition
 from flowplane_engine.languages.dmn.model import (
     Aggregation,
     BoxedContext,
@@ -229,13 +230,22 @@ class LogicReader:
         conditions, results, namespace = [], [], row.tag.removesuffix("rule")
         for cell in row:
             if cell.tag == f"{namespace}inputEntry":
-                conditions.append(UnaryTests(self._read_text(cell, purpose), self.functions))
+                conditions.append(self._read_condition(cell, purpose))
             elif cell.tag == f"{namespace}outputEntry":
                 results.append(self._read_formula(cell, purpose))
-        rule = Rule(document.attribute(row, "id"), number, conditions, results, self.functions)
+        rule = Rule(document.attribute(row, "id"), number, conditions, results, self.functions, self.file.is_camunda7)
         if self.is_new:
             self._check_cells(rule, purpose)
         return rule
+
+    def _read_condition(self, cell: XmlElement, purpose: str) -> UnaryTests:
+        text = self._read_text(cell, purpose)
+        if not self.file.is_camunda7:
+            return UnaryTests(text, self.functions)
+        if text and self._is_juel(cell):
+            self.file.newest_feature = "Rules with conditions in JUEL"
+            return JuelCondition(self._read_formula(cell, purpose))
+        return FeelCondition(text, self.functions)
 
     def _check_cells(self, rule: Rule, purpose: str) -> None:
         for condition in (it for it in rule.conditions if not PLAIN_TEST.fullmatch(it.text)):
@@ -261,14 +271,13 @@ class LogicReader:
         return language
 
     def _is_juel(self, element: XmlElement) -> bool:
-        may_be = self.file.is_camunda7 and local_name(element) != "inputEntry"
-        return may_be and self._read_language(element).lower() == "juel"
+        return self.file.is_camunda7 and self._read_language(element).lower() == "juel"
 
     def _read_expression(self, element: XmlElement, purpose: str) -> Expression:
         return self._compile(self._read_formula(element, purpose), purpose)
 
     def _compile(self, formula: str, purpose: str) -> Expression:
-        expression = compile_formula(formula, self.functions)
+        expression = compile_formula(formula, self.functions, is_camunda7=self.file.is_camunda7)
         self._check(expression, purpose)
         return expression
 
@@ -277,7 +286,8 @@ class LogicReader:
             self.report(f"has {purpose} that cannot be read: {cell.error}")
         elif cell.is_recent:
             self.file.recent_feature = RECENT_FEEL
-        self.file.has_marked_names |= has_marked_name(cell.text)
+        if has_marked_name(cell.text):
+            self.file.newest_feature = MARKED_NAMES
 
     def _read_text(self, element: XmlElement, purpose: str) -> str:
         # A search among the children takes longer than all else that a cell needs.

@@ -16,10 +16,10 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.feel import UnaryTests
 
 
-def compile_formula(text: str, functions: frozenset[str]) -> Expression:
+def compile_formula(text: str, functions: frozenset[str], *, is_camunda7: bool) -> Expression:
     """Return the expression of a cell, which is FEEL after "=", and otherwise JUEL."""
     if text.startswith("="):
-        return Expression(text, functions)
+        return Expression(text, functions, is_lenient=is_camunda7)
     return JuelExpression(text)
 
 
@@ -77,11 +77,12 @@ class Rule:
     conditions: list[UnaryTests]
     result_texts: list[str]
     functions: frozenset[str]
+    is_camunda7: bool = False
 
     @cached_property
     def results(self) -> list[Expression]:
         """The cells of the output columns, compiled at their first use."""
-        return [compile_formula(text, self.functions) for text in self.result_texts]
+        return [compile_formula(text, self.functions, is_camunda7=self.is_camunda7) for text in self.result_texts]
 
 
 @dataclass(frozen=True)
@@ -192,8 +193,14 @@ class DecisionFile:
     decisions: list[Decision] = field(default_factory=list)
     # What releases before 1.7.0 cannot read in a new file, as a plural, or "".
     recent_feature: str = ""
-    has_marked_names: bool = False
+    # The same for releases before 1.9.0.
+    newest_feature: str = ""
     warnings: list[ModelWarning] = field(default_factory=list)
     key: int = 0
     version: int = 0
     is_camunda7: bool = False
+
+    @property
+    def is_single_decision(self) -> bool:
+        """Whether only its decision identifies it. Camunda 7 ignores the id of such a file, so many share one."""
+        return self.is_camunda7 and len(self.decisions) == 1

@@ -6,6 +6,7 @@ from textwrap import indent
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.dmn import model as m
+from flowplane_engine.languages.dmn.camunda7_cells import JuelCondition
 from flowplane_engine.languages.dmn.evaluation import list_result_names
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.languages.feel.compiler import PLATFORM_NAME
@@ -57,7 +58,8 @@ def _find_in_table(table: m.Table) -> Iterator[str]:
         yield from _find_names(expression)
     for rule in table.rules:
         for cell in rule.conditions:
-            yield from sorted(find_tested_variables(cell) - {column.variable for column in table.inputs})
+            names = cell.expression.names if isinstance(cell, JuelCondition) else find_tested_variables(cell)
+            yield from sorted(names - {column.variable for column in table.inputs})
         if not all(map(PLAIN_RESULT.fullmatch, rule.result_texts)):
             yield from (name for result in rule.results for name in _find_names(result))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.dmn.camunda7 import convert
+from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL, convert
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Rule, Table
 from flowplane_engine.languages.dmn.results import TableTrace as TableTrace
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
@@ -60,9 +60,11 @@ def _combine(table: Table, found: TableTrace, context: Context) -> Any:
         if table.hit_policy is HitPolicy.PRIORITY:
             del found.matches[1:]
     results = [_as_result(table, values) for _, values in found.matches]
+    if table.aggregation is Aggregation.COUNT:
+        return sum(not rule.is_camunda7 or rule.result_texts != [EMPTY_CELL] for rule, _ in found.matches)
     if table.aggregation is not Aggregation.NONE:
         # An empty cell adds nothing, and must not make the sum null.
-        values = [it for it in results if it is not None or table.aggregation is Aggregation.COUNT]
+        values = [it for it in results if it is not None]
         return _calculate(_AGGREGATES[table.aggregation], values, context) if values else None
     if table.hit_policy in (HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER, HitPolicy.COLLECT):
         return results

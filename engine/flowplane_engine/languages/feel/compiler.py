@@ -34,8 +34,12 @@ MAX_HEIGHT = 250
 class Compiler:
     """Compiles one expression."""
 
-    def __init__(self, text: str, scope_names: set[str] | None = None) -> None:
-        """With `scope_names`, the expression may be evaluated in a `Scope`, and may call these variables."""
+    def __init__(self, text: str, scope_names: set[str] | None = None, *, is_lenient: bool = False) -> None:
+        """With `scope_names`, the expression may be evaluated in a `Scope`, and may call these variables.
+
+        With `is_lenient`, an operation without a result gives null, as it does in Camunda 7.
+        """
+        self._is_lenient = is_lenient
         self.is_recent = False
         self._given = scope_names
         self._text = text.strip()
@@ -73,6 +77,8 @@ class Compiler:
             raise self._error("this has too many nested parts")
         evaluate = _RULES[type(node)](self, node)
         self._height -= 1
+        if self._is_lenient and type(node) not in (syntax.Literal, syntax.Name):
+            return null_on_error(evaluate)
         return evaluate
 
     def _error(self, problem: str) -> FeelSyntaxError:
@@ -223,6 +229,7 @@ class Compiler:
     def filter(self, node: syntax.Filter) -> Evaluate:
         subject, location = self.compile(node.subject), self._location(node)
         condition, steps = self._compile_repeated({"item"}, node.condition)
+        is_strict = not self._is_lenient
 
         def evaluate(frame: Frame) -> Any:
             value = subject(frame)
@@ -246,7 +253,7 @@ class Compiler:
                     is_charged = True
                 if result is True:
                     kept.append(item)
-                elif result is not False and result is not None:
+                elif result is not False and result is not None and is_strict:
                     refuse_condition(result, location)
             return kept if items else []
 
@@ -290,12 +297,13 @@ class Compiler:
     def conditional(self, node: syntax.Conditional) -> Evaluate:
         condition, first, second = self.compile(node.condition), self.compile(node.first), self.compile(node.second)
         location = self._location(node)
+        is_strict = not self._is_lenient
 
         def evaluate(frame: Frame) -> Any:
             result = condition(frame)
             if result is True:
                 return first(frame)
-            if result is not False and result is not None:  # null counts as false, as the standard has it
+            if result is not False and result is not None and is_strict:  # null counts as false, as the standard has it
                 refuse_condition(result, location)
             return second(frame)
 

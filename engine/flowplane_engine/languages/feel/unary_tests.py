@@ -17,7 +17,7 @@ from flowplane_engine.languages.feel.plain_cells import PLAIN_TEST, read_plain_c
 from flowplane_engine.languages.feel.tokens import read_tokens, shorten
 from flowplane_engine.languages.feel.values import COMPARE, ORDERED_TYPES, Range, UnaryTest, describe_type, is_in
 
-_INPUT: Final = "?"
+INPUT: Final = "?"
 # What a cell and each of its tests cost, in the steps of a context's budget.
 _CELL_STEPS: Final = 10
 _TEST_STEPS: Final = 5
@@ -35,7 +35,7 @@ _MISTAKES: Final = {
 }
 
 
-class _Outcome(Enum):
+class Outcome(Enum):
     """The outcome of one test. It is UNKNOWN if it has met a null."""
 
     PASSED = auto()
@@ -44,12 +44,13 @@ class _Outcome(Enum):
     OTHER_TYPE = auto()
 
 
-class _Test(NamedTuple):
+class CompiledTest(NamedTuple):
     """One of the tests between commas. `is_condition`: its boolean result is the outcome, and no value to compare."""
 
     evaluate: Evaluate
     is_literal: bool
     is_condition: bool
+    names_input: bool = False
 
 
 class ConstantTests(NamedTuple):
@@ -66,6 +67,7 @@ class UnaryTests:
     """
 
     __slots__ = ("_error", "_functions", "_is_negated", "_tests", "is_recent", "text")
+    is_lenient = False
 
     def __init__(self, text: str, functions: frozenset[str] = frozenset()) -> None:
         """`functions` is as for an `Expression`, and so is `is_recent` once the text is compiled."""
@@ -73,7 +75,7 @@ class UnaryTests:
         self.is_recent = False
         self.text = text.strip()
         self._error = "" if self.text in ("", "-") else None
-        self._tests: list[_Test] = []
+        self._tests: list[CompiledTest] = []
         self._is_negated = False
 
     @property
@@ -128,16 +130,18 @@ class UnaryTests:
         if plain := PLAIN_TEST.fullmatch(self.text):
             with suppress(ValueError):
                 value = read_plain_cell(plain)
-                self._tests.append(_Test(lambda _: value, is_literal=True, is_condition=False))
+                self._tests.append(CompiledTest(lambda _: value, is_literal=True, is_condition=False))
                 return
         parser = Parser(self.text)
         for node in self._parse(parser):
-            compiler = Compiler(self.text, {_INPUT, *self._functions})
+            compiler = Compiler(self.text, {INPUT, *self._functions}, is_lenient=self.is_lenient)
             evaluate = compiler.compile_whole(node)
             self.is_recent |= parser.is_recent or compiler.is_recent
-            self._tests.append(_Test(evaluate, isinstance(node, syntax.Literal), _is_condition(node)))
+            names_input = INPUT in node.source and any(token.text == INPUT for token in read_tokens(node.source))
+            is_condition = names_input or _is_condition(node)
+            self._tests.append(CompiledTest(evaluate, isinstance(node, syntax.Literal), is_condition, names_input))
 
-    def matches(self, value: Any, context: Context, name: str = _INPUT) -> bool:
+    def matches(self, value: Any, context: Context, name: str = INPUT) -> bool:
         """Return whether a value passes. Null passes no comparison by order, nor its negation.
 
         The tests can read the value as `?`, and by the given name.
@@ -151,38 +155,37 @@ class UnaryTests:
         if not self._tests:
             return True
         try:
-            results = [_apply(test, value, context, name) for test in self._tests]
+            results = [self._apply(test, value, context, name) for test in self._tests]
         except Exception as error:  # noqa: BLE001 - no expression or value may fail its partition
             raise EvaluationError(explain_failure(repr(shorten(self.text)), error)) from None
-        if _Outcome.PASSED in results:
+        if Outcome.PASSED in results:
             return not self._is_negated
-        if _Outcome.OTHER_TYPE in results:
+        if Outcome.OTHER_TYPE in results:
             raise EvaluationError(f"{shorten(self.text)!r} cannot be compared with a {describe_type(value)}")
-        return self._is_negated and _Outcome.UNKNOWN not in results
+        return self._is_negated and Outcome.UNKNOWN not in results
+
+    def _apply(self, test: CompiledTest, value: Any, context: Context, name: str) -> Outcome:
+        result = test.evaluate(Scope({INPUT: value, name: value}, context))
+        if result is None and not test.is_literal:
+            return Outcome.UNKNOWN
+        # A boolean variable is a value for a boolean input, and otherwise a condition.
+        if type(result) is bool and (test.is_condition or not (test.is_literal or type(value) is bool)):
+            return Outcome.PASSED if result else Outcome.FAILED
+        try:
+            passes = is_in(value, result, context)
+        except TypeError as error:
+            # Two times have the same type, but no order if only one of them has a zone.
+            raise EvaluationError(str(error)) from None
+        if passes is None:
+            if isinstance(result, UnaryTest) and result.operator == "!=":
+                return Outcome.PASSED
+            if isinstance(result, Range) or (isinstance(result, UnaryTest) and result.operator != "="):
+                has_null = value is None or (isinstance(result, UnaryTest) and result.operand is None)
+                return Outcome.UNKNOWN if has_null else Outcome.OTHER_TYPE
+        return Outcome.PASSED if passes else Outcome.FAILED
 
 
-def _apply(test: _Test, value: Any, context: Context, name: str) -> _Outcome:
-    result = test.evaluate(Scope({_INPUT: value, name: value}, context))
-    if result is None and not test.is_literal:
-        return _Outcome.UNKNOWN
-    # A boolean variable is a value for a boolean input, and otherwise a condition.
-    if type(result) is bool and (test.is_condition or not (test.is_literal or type(value) is bool)):
-        return _Outcome.PASSED if result else _Outcome.FAILED
-    try:
-        passes = is_in(value, result, context)
-    except TypeError as error:
-        # Two times have the same type, but no order if only one of them has a zone.
-        raise EvaluationError(str(error)) from None
-    if passes is None:
-        if isinstance(result, UnaryTest) and result.operator == "!=":
-            return _Outcome.PASSED
-        if isinstance(result, Range) or (isinstance(result, UnaryTest) and result.operator != "="):
-            has_null = value is None or (isinstance(result, UnaryTest) and result.operand is None)
-            return _Outcome.UNKNOWN if has_null else _Outcome.OTHER_TYPE
-    return _Outcome.PASSED if passes else _Outcome.FAILED
-
-
-def _is_constant(test: _Test, value: Any) -> bool:
+def _is_constant(test: CompiledTest, value: Any) -> bool:
     if isinstance(value, UnaryTest):
         return value.operator in COMPARE and type(value.operand) in ORDERED_TYPES
     return test.is_literal or isinstance(value, Range) or type(value) in ORDERED_TYPES
@@ -190,8 +193,7 @@ def _is_constant(test: _Test, value: Any) -> bool:
 
 def _is_condition(node: syntax.Node) -> bool:
     is_operation = isinstance(node, syntax.Operation) and node.operator in _CONDITION_OPERATORS
-    names_input = _INPUT in node.source and any(token.text == _INPUT for token in read_tokens(node.source))
-    return is_operation or names_input or isinstance(node, _CONDITION_NODES)
+    return is_operation or isinstance(node, _CONDITION_NODES)
 
 
 def _is_one_negation(text: str) -> bool:

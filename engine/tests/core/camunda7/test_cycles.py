@@ -36,7 +36,14 @@ def test_missed_times_fire_once_and_shift_nothing(cycle, expected):
 
 
 @pytest.mark.parametrize(
-    ("cycle", "count"), [("R2/PT1H", 2), ("R2/2027-01-15T08:30:00Z/PT1H", 3), ("R2/2027-01-15T06:30:00Z/PT1H", 1)]
+    ("cycle", "count"),
+    [
+        ("R2/PT1H", 2),
+        ("R2/2027-01-15T08:30:00Z/PT1H", 3),
+        ("R2/2027-01-15T06:30:00Z/PT1H", 1),
+        ("R2/PT1H/2027-01-15T11:30:00Z", 3),
+        ("R/PT1H/2027-01-15T11:30:00Z", 4),
+    ],
 )
 def test_the_repetitions_are_the_intervals_after_the_start(cycle, count):
     scenario = deploy(cycle)

@@ -141,3 +141,71 @@ def test_the_namespace_of_early_modellers_is_read(prefix, choice):
     scenario.restore_from_snapshot()
     scenario.start()
     assert scenario.jobs() == ["charge"]
+
+
+def test_files_that_share_their_id_get_new_versions_only_if_they_change():
+    first, second, changed = (decisions(table(it[0], "x", {"a": "long"}, [("-", it[1])])) for it in ("a1", "b1", "a2"))
+    scenario = Camunda7(first, second)
+
+    deployed = scenario.deploy(first, second) + scenario.deploy(changed, second)
+
+    versions = [(it.model.decisions[0].id, it.model.decisions[0].version) for it in deployed]
+    assert versions == [("a", 1), ("b", 1), ("a", 2), ("b", 1)]
+
+
+@pytest.mark.parametrize(
+    "file",
+    [
+        line(node("endEvent", "end", tag("errorEventDefinition", errorRef="UNDECLARED"))),
+        line(node("intermediateCatchEvent", "wait", tag("timerEventDefinition", tag("timeDuration", "R3/PT1H")))),
+        decisions(table("d", "x", {"a": "long"}, [("x > 1", "1")])).replace(
+            b" id", b' expressionLanguage="juel" id', 1
+        ),
+    ],
+    ids=["error", "timer", "decision"],
+)
+def test_what_release_1_8_would_misread_needs_all_nodes_upgraded(file):
+    with pytest.raises(CommandRejected, match=r"need release 1\.9\.0"):
+        Scenario().engine.deploy([("file", file)], 6, choice=DialectChoice.CAMUNDA7)
+
+
+@pytest.mark.parametrize(
+    ("language", "script", "expected"),
+    [
+        ("groovy", "return total > 5;", "${total > 5}"),
+        ("JavaScript", "state !== 'a===b'", "${state != 'a===b'}"),
+        ("groovy", 'execution.getVariable("ok") == true', '${execution.getVariable("ok") == true}'),
+        ("groovy", 'name == "$other"', ""),
+        ("groovy", "name == 'a' + other", ""),
+        ("groovy", "state == Status.OPEN", ""),
+        ("groovy", "def a = 1; a", ""),
+        ("groovy", "execution.setVariable('a', 1)", ""),
+        ("javascript", "items.length > 0", ""),
+        ("javascript", "a === undefined", ""),
+        ("python", "ok == True", ""),
+        ("groovy", "", ""),
+    ],
+)
+def test_the_report_suggests_an_expression_for_a_simple_script(language, script, expected):
+    condition = tag("conditionExpression", script, language=language)
+
+    (file,) = report({"a.bpmn": line(beside=flow("start", "a", condition) + external("a"))})
+
+    (error,) = file["errors"]
+    assert error["message"].partition("Try ")[2].partition(", and test it")[0] == expected
+
+
+@pytest.mark.parametrize(
+    ("holder", "script"),
+    [
+        (tag("c:taskListener", "{}", event="create"), "task.setAssignee(owner)"),
+        (tag("c:executionListener", "{}", event="end"), "execution.setVariable('a', 1)"),
+        (parameters({"x": "{}"}), "total * 2"),
+    ],
+)
+def test_listeners_and_parameters_get_suggestions_too(holder, script):
+    task = node("userTask", "it", holder.format(tag("c:script", script, scriptFormat="javascript")))
+
+    (file,) = report({"a.bpmn": line(task)})
+
+    assert f"Try ${{{script}}}" in file["errors"][0]["message"]

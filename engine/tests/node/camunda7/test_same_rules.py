@@ -45,10 +45,13 @@ def test_a_column_without_an_expression_tests_its_input_variable(api, name, tier
         ("R/2024-01-01T06:00:00Z/P1M", "-01T06:00:00.000+0000"),
         ("R/2024-01-31T06:00:00Z/P1M", "-28T06:00:00.000+0000"),
         ("R/2024-07-01T03:00:00+02:00/P7D", "T01:00:00.000+0000"),
+        ("R3/P1D/2140-01-04T00:00:00Z", "2140-01-01T00:00:00.000+0000"),
+        ("R/P1M/2140-01-04T00:00:00Z", "-04T00:00:00.000+0000"),
+        ("R/2024-01-01T06:00:00Z/2024-01-02T06:00:00Z", "T06:00:00.000+0000"),
         ("R1/2024-01-01T06:00:00Z/P100Y", "2124-01-01T06:00:00.000+0000"),
     ],
 )
-def test_a_cycle_that_began_in_the_past_waits_for_its_next_time(api, name, text, ending):
+def test_a_cycle_with_a_start_or_an_end_waits_for_its_next_time(api, name, text, ending):
     api.deploy(line(cycle("intermediateCatchEvent", text), process_id=name))
     started_at = datetime.now(UTC)
 
@@ -56,6 +59,33 @@ def test_a_cycle_that_began_in_the_past_waits_for_its_next_time(api, name, text,
 
     assert job["dueDate"].endswith(ending)
     assert datetime.fromisoformat(job["dueDate"]) > started_at
+
+
+@pytest.mark.parametrize(
+    "text", ["R3/2140-01-02T00:00:00Z/P1D", "2140-01-01T00:00:00Z/P1D", "P1D/2140-01-02T00:00:00Z"]
+)
+def test_a_duration_may_be_an_interval_and_fires_once(api, name, text):
+    timer = tag("timerEventDefinition", tag("timeDuration", text))
+    boundary = node("boundaryEvent", "late", timer, attachedToRef="check", cancelActivity="false")
+    api.deploy(line(check(name), beside=boundary, process_id=name))
+    instance = api.start(name)
+    (job,) = api.get("job", processInstanceId=instance)
+
+    api.post(f"job/{job['id']}/execute")
+
+    assert job["dueDate"] == "2140-01-02T00:00:00.000+0000"
+    assert api.get("job", processInstanceId=instance) == []
+
+
+@pytest.mark.parametrize(("code", "expected"), [("UNDECLARED", ["repair"]), ("E1", [])])
+def test_the_reference_to_an_undeclared_error_is_its_code(api, name, code, expected):
+    caught = node("boundaryEvent", "caught", tag("errorEventDefinition", errorRef="UNDECLARED"), attachedToRef="check")
+    api.deploy(line(check(name), beside=chain(caught, external("repair")), process_id=name))
+    instance = api.start(name)
+
+    api.report(*api.fetch(name), "bpmnError", errorCode=code)
+
+    assert list_topics(api, instance) == expected
 
 
 def test_a_start_event_whose_cycle_is_over_is_refused(api, name):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.suggestions import suggest_expression
 from flowplane_engine.languages.bpmn.dialects import CAMUNDA7_NAMESPACES, local_name, read_setting
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.reading.elements import ACTIVITIES, BEHAVIORS
@@ -141,7 +142,8 @@ class SettingsCheck:
         elif kind in _IGNORED_STANDARD:
             self._warn(owner, f"has BPMN's {kind}, which is ignored, as it is in Camunda 7")
         elif kind in ("condition", "conditionExpression") and xml.get("language", "juel").lower() != "juel":
-            self._source.problems.add(owner, "has a script as its condition: write an expression such as ${total > 5}")
+            example = suggest_expression(xml) or " such as ${total > 5}"
+            self._source.problems.add(owner, f"has a script as its condition: write an expression{example}")
         allowed = (*_ATTRIBUTES.get(kind, "").split(), *_OF_THE_MODELLER)
         for key, value in xml.items():
             name = key.rpartition("}")[2]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.suggestions import suggest_expression
 from flowplane_engine.languages.bpmn.camunda7_settings import Parameter, Transfer
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, local_name
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -44,12 +45,17 @@ def _read_value(source: Source, owner: XmlElement, purpose: str, xml: XmlElement
     if depth >= _MAX_DEPTH or len(xml) > 1:
         source.problems.add(owner, f"has {purpose} with several values, or too deeply nested ones: simplify it")
     elif kind == "script":
-        source.problems.add(owner, f"has a script in {purpose}: write an expression, or {_USE_A_TASK}")
+        _refuse_script(source, owner, purpose, xml)
     elif len(xml):
         return read_inner(xml[0])
     elif text := document.text(xml):
         return source.read_juel(owner, purpose, text, can_write=True)
     return None
+
+
+def _refuse_script(source: Source, owner: XmlElement, purpose: str, script: XmlElement) -> None:
+    suggestion = suggest_expression(script, can_write=True, has_task=local_name(script.getparent()) == "taskListener")
+    source.problems.add(owner, f"has a script in {purpose}: write an expression, or {_USE_A_TASK}{suggestion}")
 
 
 def read_transfers(source: Source, owner: XmlElement, holder: XmlElement, direction: str) -> list[Transfer]:
@@ -86,8 +92,8 @@ def read_listeners(source: Source, xml: XmlElement, kind: str, *events: str) -> 
         text = document.attribute(listener, "expression")
         if java:
             source.problems.add(xml, f"has {purpose} that runs the Java code {shorten(java, 100)!r}: {_USE_A_TASK}")
-        elif list_parts(listener, "script"):
-            source.problems.add(xml, f"has a script in {purpose}: write an expression, or {_USE_A_TASK}")
+        elif event in events and (scripts := list_parts(listener, "script")):
+            _refuse_script(source, xml, purpose, scripts[0])
         elif event not in events:
             source.problems.add(xml, f"has {purpose}, which is not supported here: remove it, or {_USE_A_TASK}")
         elif not text:

@@ -11,7 +11,15 @@ from flowplane_engine.languages.bpmn.problems import name_kind, shorten, with_ar
 from flowplane_engine.languages.bpmn.reading.activities import read_job_task
 from flowplane_engine.languages.bpmn.reading.conditions import read_condition
 from flowplane_engine.languages.bpmn.reading.source import NOTHING
-from flowplane_engine.languages.bpmn.times import describe_ignored_zone, is_recent_timer, read_cycle, respell
+from flowplane_engine.languages.bpmn.times import (
+    describe_ignored_zone,
+    has_end,
+    is_interval,
+    is_recent_timer,
+    read_cycle,
+    read_interval,
+    respell,
+)
 from flowplane_engine.languages.bpmn.warnings import WarningCode
 from flowplane_engine.languages.feel import Expression, due_time
 
@@ -162,8 +170,16 @@ def _read_definition(source: Source, xml: XmlElement, definition: XmlElement, ne
     elif event_type is EventType.COMPENSATION:
         name = Expression(document.reference(definition, "activityRef"))
         if not document.flag(definition, "waitForCompletion", default=True):
-            source.problems.add(xml, "does not wait for what it compensates, which is not supported yet")
+            _report_missing_wait(source, xml)
     return EventDefinition(event_type, name, NOTHING, NOTHING)
+
+
+def _report_missing_wait(source: Source, xml: XmlElement) -> None:
+    if source.is_camunda7:
+        text = "waits for what it compensates despite waitForCompletion, as it does in Camunda 7"
+        source.warnings.add(xml, WarningCode.IGNORED_SETTING, text)
+    else:
+        source.problems.add(xml, "does not wait for what it compensates, which is not supported yet")
 
 
 def _read_message(source: Source, xml: XmlElement, reference: XmlElement, needs_key: bool = True) -> EventDefinition:
@@ -181,6 +197,11 @@ def _read_name(
     source: Source, xml: XmlElement, reference: XmlElement, kind: str, attribute: str, is_needed: bool
 ) -> Expression:
     """Return the name or code of the message, signal, error or escalation."""
+    error_id = document.reference(reference, "errorRef")
+    if source.is_camunda7 and kind == "error" and error_id and error_id not in source.definitions:
+        # Camunda 7 then takes the reference itself for the code.
+        source.newest_feature = "Errors that are not declared"
+        return source.read_value(xml, "an error code", error_id)
     definition = source.find_definition(xml, reference, f"{kind}Ref")
     text = "" if definition is None else document.attribute(definition, attribute)
     label = "name" if attribute == "name" else "code"
@@ -204,6 +225,8 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
     elif timer.is_constant:
         if is_recent_timer(text):
             source.recent_feature = "Cycles with a time zone and further spellings of timers"
+        if has_end(text) or (kind is not TimerKind.CYCLE and is_interval(text)):
+            source.newest_feature = "Timers with such intervals"
         if source.is_camunda7 and has_ambiguous_weekday(text):
             warning = "counts weekdays from Monday as 1, as Camunda 7.24 does, but Quartz begins on Sunday: write names"
             source.warnings.add(xml, WarningCode.NOT_PORTABLE, f"{warning} such as MON")
@@ -217,6 +240,8 @@ def _check_timer(kind: TimerKind, text: str, is_camunda7: bool) -> str:
     try:
         if kind is TimerKind.CYCLE:
             read_cycle(text, 0, is_camunda7=is_camunda7)
+        elif is_camunda7 and is_interval(text):
+            read_interval(text, 0)
         else:
             due_time(respell(text), 0)
     except (ValueError, OverflowError):

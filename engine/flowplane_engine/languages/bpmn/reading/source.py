@@ -19,7 +19,8 @@ NOTHING = Expression("")
 NULL = Expression("=null")
 # The memory that an expression takes grows faster than its length.
 MAX_EXPRESSION_LENGTH = 20_000
-_UNSUPPORTED_JUEL = frozenset({"removeVariable", "removeVariableLocal"})
+UNSUPPORTED_JUEL = frozenset({"removeVariable", "removeVariableLocal"})
+MARKED_NAMES = "Names with combining marks"
 RECENT_FEEL = "The newer functions and names in these expressions"
 
 
@@ -40,7 +41,7 @@ class Source:
         if not is_camunda7 and is_made_for_camunda7(root):
             self.warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
         self.recent_feature = ""
-        self.has_marked_names = False
+        self.newest_feature = ""
         # The `objects` of that process's JUEL, each with the first element that uses it.
         self.juel_objects: dict[str, XmlElement] = {}
         self.processes = list(document.children(root, "process"))
@@ -69,7 +70,8 @@ class Source:
             self.problems.add(owner, f"has {purpose} that cannot be read: {expression.error}")
         elif expression.is_recent:
             self.recent_feature = RECENT_FEEL
-        self.has_marked_names |= not is_constant and has_marked_name(text)
+        if not is_constant and has_marked_name(text):
+            self.newest_feature = MARKED_NAMES
         return expression
 
     def read_expression(self, owner: XmlElement, purpose: str, text: str) -> Expression:
@@ -90,7 +92,7 @@ class Source:
         if self.is_new and len(text) > MAX_EXPRESSION_LENGTH and ("${" in text or "#{" in text):
             self.problems.add(owner, f"has {purpose} of over {MAX_EXPRESSION_LENGTH:,} characters: shorten it")
             text = "${null}"
-        expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=_UNSUPPORTED_JUEL)
+        expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=UNSUPPORTED_JUEL)
         if expression.error:
             self.problems.add(owner, f"has {purpose} that cannot run: {expression.error}")
         else:

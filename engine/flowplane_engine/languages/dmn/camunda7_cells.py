@@ -1,0 +1,63 @@
+"""The conditions of a rule as Camunda 7 tests them. A value of another type passes neither a test nor its negation."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from flowplane_engine.languages.feel import Context, UnaryTests
+from flowplane_engine.languages.feel.context import Scope
+from flowplane_engine.languages.feel.lazy_variables import add_variables
+from flowplane_engine.languages.feel.unary_tests import INPUT, CompiledTest, ConstantTests, Outcome
+from flowplane_engine.languages.feel.values import is_in
+from flowplane_engine.languages.juel import JuelExpression
+
+
+class FeelCondition(UnaryTests):
+    """A cell in FEEL."""
+
+    __slots__ = ()
+    is_lenient = True
+
+    def read_constants(self) -> ConstantTests | None:
+        """See `UnaryTests`. Among several tests, `true` holds for every value, which the index cannot express."""
+        constants = super().read_constants()
+        if constants and self.text != "true" and any(value is True for value in constants.values):
+            return None
+        return constants
+
+    def _apply(self, test: CompiledTest, value: Any, context: Context, name: str) -> Outcome:
+        result = test.evaluate(Scope({INPUT: value, name: value}, context))
+        if test.names_input or (result is True and self.text != "true"):
+            passes = result
+        else:
+            try:
+                passes = is_in(value, result, context)
+            except TypeError:
+                passes = None
+            if result is False or type(result) is list:
+                passes = bool(passes)
+        if type(passes) is not bool:
+            return Outcome.UNKNOWN
+        return Outcome.PASSED if passes else Outcome.FAILED
+
+
+class JuelCondition(UnaryTests):
+    """A cell in JUEL, which reads its column's value by the name of the input variable."""
+
+    __slots__ = ("expression",)
+
+    def __init__(self, text: str) -> None:
+        super().__init__("")
+        self.text = text
+        self.expression = JuelExpression(text)
+        self._error = self.expression.error
+
+    def matches(self, value: Any, context: Context, name: str = INPUT) -> bool:
+        """Return whether the expression is true. Raises `EvaluationError`."""
+        variables = context.variables
+        context.spend(1 + len(variables))
+        context.variables = add_variables(variables, {name: value})
+        try:
+            return self.expression.evaluate(context) is True
+        finally:
+            context.variables = variables

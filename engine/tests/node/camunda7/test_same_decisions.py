@@ -1,0 +1,101 @@
+"""Decisions by the rules of Camunda 7.24.0. In the suite `servers`, it must pass these tests too."""
+
+from xml.sax.saxutils import escape
+
+import pytest
+from tests.core.camunda7.build import decisions, table
+from tests.node.camunda7.client import values
+from tests.node.rest.client import result_of
+
+INPUTS = "a", "z", 5, 0, None, True, False
+# An x stands for each of the inputs that passes the cell.
+CELLS = {
+    ">= 5": "..x....",
+    "not(>= 5)": "...x...",
+    "not([1..9])": "...x...",
+    'not("a")': ".x..x..",
+    "not(5)": "...xx..",
+    "not(5, null)": "...x...",
+    '"a", > 3': "x.x....",
+    'not("a", > 3)': ".......",
+    "not(null)": "xxxx.xx",
+    "true": ".....x.",
+    "true, null": "xxxxxxx",
+    "not(true)": ".......",
+    "1 = 2": "......x",
+    "not(? > 3)": "...x...",
+    "? + 0": ".......",
+    "cellInput = 5": "..x....",
+    "missing": "....x..",
+    'not(date(""))': "xxxx.xx",
+    "< now()": ".......",
+    'not(contains(?, "a"))': ".x.....",
+    'not(["a", 5])': ".x.xxxx",
+}
+RESULTS = {
+    'date("")': None,
+    '1 = "a"': None,
+    "1 / 0": None,
+    'number("x")': None,
+    "[1, 2][0]": None,
+    '{a: 1 + "a", b: 2}.b': 2,
+    'if "a" > 5 then 1 else 2': 2,
+    'if "a" then 1 else 2': 2,
+    'count([1, "a", 3][item > 1])': 1,
+    'count([1, 2]["a"])': 0,
+}
+
+
+def deploy_table(api, name, rules, **attributes):
+    """Its columns have no types."""
+    decision = table(name, "x", {"result": ""}, rules, source_type="", **attributes)
+    api.deploy(decisions(decision.replace(' typeRef=""', "")), "table.dmn")
+
+
+def evaluate(api, name, value=None):
+    rows = api.post(f"decision-definition/key/{name}/evaluate", variables=values(x=value))
+    return [row["result"]["value"] if row else "empty" for row in rows]
+
+
+def test_which_values_pass_a_cell(api, name):
+    deploy_table(api, name, [(cell, str(number)) for number, cell in enumerate(CELLS)], hitPolicy="RULE ORDER")
+
+    matches = [evaluate(api, name, value) for value in INPUTS]
+
+    assert {cell: "".join(".x"[number in it] for it in matches) for number, cell in enumerate(CELLS)} == CELLS
+
+
+def test_an_operation_without_a_result_is_null(api, name):
+    deploy_table(api, name, [("-", escape(text)) for text in RESULTS], hitPolicy="RULE ORDER")
+
+    assert dict(zip(RESULTS, evaluate(api, name), strict=True)) == RESULTS
+
+
+def test_a_failed_assertion_fails_its_decision(api, name):
+    deploy_table(api, name, [("-", "assert(1, false)")])
+
+    assert api.status(f"decision-definition/key/{name}/evaluate", variables=values(x=1)) == 500
+
+
+@pytest.mark.parametrize(("aggregation", "value", "expected"), [("COUNT", 1, 1), ("SUM", 1, 7), ("SUM", 2, "empty")])
+def test_an_empty_result_is_not_aggregated(api, name, aggregation, value, expected):
+    deploy_table(api, name, [("1", "7"), ("-", "")], hitPolicy="COLLECT", aggregation=aggregation)
+
+    assert evaluate(api, name, value) == [expected]
+
+
+def test_a_condition_may_be_in_juel(api, name):
+    rules = [("cellInput > 3", "1"), ("${x == 4}", "2"), ("5", "3"), ("", "4")]
+    decision = table(name, "x + 1", {"result": "integer"}, rules, hitPolicy="RULE ORDER")
+    api.deploy(decisions(decision.replace("<inputEntry>", '<inputEntry expressionLanguage="juel">')), "table.dmn")
+
+    assert [evaluate(api, name, value) for value in (2, 3, 4)] == [[4], [1, 4], [1, 2, 4]]
+
+
+def test_files_with_one_decision_may_share_their_id(api, name):
+    names = {f"{name}-{result}": result for result in "12"}
+    files = {it: (f"{it}.dmn", decisions(table(it, "x", {"result": "long"}, [("-", names[it])]))) for it in names}
+
+    result_of(api.send("POST", "deployment/create", files=files))
+
+    assert [evaluate(api, it) for it in names] == [[1], [2]]
