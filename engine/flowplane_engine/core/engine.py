@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Self, assert_never
 import msgspec
 from msgspec.structs import replace
 
-from flowplane_engine.core.commands import attachments, start_keys, task_work
+from flowplane_engine.core.commands import attachments, deployment_records, start_keys, task_work
 from flowplane_engine.core.commands.added_partitions import add_partition, adopt_partition
 from flowplane_engine.core.commands.change_log import erase_changes, log_deletion, log_deployment, logging_changes
 from flowplane_engine.core.commands.cluster_variables import adopt_variables, change_variable
@@ -57,6 +57,7 @@ from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.changes import Author, ChangeKind
 from flowplane_engine.core.records.events import (
     ClockSetBack,
+    DeploymentRecorded,
     FreezeChanged,
     MessageExpired,
     RequestReceived,
@@ -436,6 +437,28 @@ class Engine:
         self._catcher.turns.raise_format()
         self._execution.run()
         return deployed
+
+    def deploy_named(
+        self,
+        models: Sequence[tuple[str, bytes]],
+        details: deployment_records.DeploymentDetails,
+        max_format: int = LATEST_FORMAT,
+        checked: CheckedFiles | None = None,
+        *,
+        author: Author | None = None,
+    ) -> tuple[DeploymentRecorded, list[Deployed]]:
+        """Deploy as Camunda 7 does: with a name, a tenant id and any other files."""
+        deployment_records.check_record(self._tokens, details, max_format)
+        deployed = []
+        if models:
+            deployed = self.deploy(models, max_format, checked, choice=DialectChoice.CAMUNDA7, author=author)
+        return deployment_records.record_deployment(self._tokens, details, deployed, max_format), deployed
+
+    def delete_deployment(self, key: int, unused: Collection[int], *, author: Author | None = None) -> list[int]:
+        """Delete a deployment, and return the keys of the versions that have gone with it."""
+        versions = deployment_records.delete_deployment(self._tokens, self._catcher, key, unused, author)
+        self._execution.run()
+        return versions
 
     def plan_deployment(self, read: list[tuple[str, Model]], max_format: int = LATEST_FORMAT) -> DeploymentPlan:
         """Refuse as `deploy` would, but change nothing."""

@@ -33,9 +33,9 @@ def begin_upload(tokens: Tokens, new: Attachment) -> Attachment:
     if earlier and not earlier.missing_pieces and not 0 < earlier.expires_at <= state.now:
         raise CommandRejected(RejectionCode.ALREADY_EXISTS, f"A document with the id {new.id!r} exists already.")
     if earlier:
-        _check_quota(tokens, 0, new.quota_bytes - earlier.quota_bytes)
+        check_quota(tokens, 0, new.quota_bytes - earlier.quota_bytes)
     else:
-        _check_quota(tokens, 1, new.quota_bytes)
+        check_quota(tokens, 1, new.quota_bytes)
     require_format(tokens, CONTROLS_FORMAT, tokens.host.find_common_format(), "Documents")
     if earlier:
         _delete(tokens, earlier)
@@ -44,7 +44,8 @@ def begin_upload(tokens: Tokens, new: Attachment) -> Attachment:
     return begun
 
 
-def _check_quota(tokens: Tokens, count: int, size: int) -> None:
+def check_quota(tokens: Tokens, count: int, size: int) -> None:
+    """Raise `CommandRejected` unless so many further attachments and bytes fit."""
     table = tokens.state.attachments
     limits = tokens.budgets.limits
     if table.count + count > limits.document_count:

@@ -36,9 +36,13 @@ def check_unused(state: State, key: int) -> None:
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 
-def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format: int) -> None:
-    """Delete a version on all partitions. Raises `CommandRejected`."""
-    state = tokens.state
+def check_deletion(state: State, catcher: EventCatcher, key: int) -> None:
+    """Refuse as `delete_resource` would, but change nothing."""
+    _plan_deletion(state, catcher, key)
+
+
+def _plan_deletion(state: State, catcher: EventCatcher, key: int) -> tuple[int, list[PlannedWait]]:
+    """Return the key of the process version that becomes the latest again, or 0, and the waits of its start events."""
     if key not in state.catalogue.deployed:
         reason = f"No process, DMN file or form with the key {key} is deployed."
         if file := state.resources.decisions.get(key):
@@ -46,14 +50,21 @@ def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format:
         raise CommandRejected(RejectionCode.NOT_FOUND, reason)
     check_unused(state, key)
     model_id, _ = state.catalogue.identify(key)
+    if key not in state.processes or state.latest[model_id].key != key:
+        return 0, []
+    previous = state.catalogue.find_latest(ResourceKind.PROCESS, model_id, without=key)
+    if not previous:
+        return 0, []
+    context = Context({}, state.now, state.cluster_variables.platform)
+    return previous, _plan_return(catcher, state.processes[previous], context)
+
+
+def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format: int) -> None:
+    """Delete a version on all partitions. Raises `CommandRejected`."""
+    state = tokens.state
+    previous, waits = _plan_deletion(state, catcher, key)
+    model_id, _ = state.catalogue.identify(key)
     is_latest = key in state.processes and state.latest[model_id].key == key
-    previous = 0
-    if is_latest:
-        previous = state.catalogue.find_latest(ResourceKind.PROCESS, model_id, without=key)
-    waits = []
-    if previous:
-        context = Context({}, state.now, state.cluster_variables.platform)
-        waits = _plan_return(catcher, state.processes[previous], context)
     require_format(tokens, CONTROLS_FORMAT, max_format, "Deletions of resources")
     for definition in filter(None, map(state.instances.get, (key, previous))):
         for wait in definition.waits:

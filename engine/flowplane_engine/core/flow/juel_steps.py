@@ -38,7 +38,7 @@ class JuelStep:
     def __init__(self, tokens: Tokens, instance: ElementInstance) -> None:
         self._tokens = tokens
         self.instance = instance
-        self.host = JuelHost(tokens.state.open_scopes, instance)
+        self.host = JuelHost(tokens.state.open_scopes, instance, tokens.state.controls.tenant_id)
         self.context = Context({}, tokens.state.now, tokens.state.cluster_variables.platform)
         self.context.host = self.host
         tokens.contexts.append(self.context)

@@ -228,7 +228,7 @@ class Tokens:
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
         if (target or instance.element.process).is_camunda7:
-            context.host = JuelHost(self.state.open_scopes, instance)
+            context.host = JuelHost(self.state.open_scopes, instance, self.state.controls.tenant_id)
         return context
 
     def count_effort(self) -> float:

@@ -8,6 +8,8 @@ import msgspec
 
 # Clients recognize a reference to a document among the variables by this JSON property.
 REFERENCE_MARK: Final = "camunda.document.type"
+# The id of a deployment's file is this and the hash of its content. No client can upload or delete such an attachment.
+DEPLOYED_PREFIX: Final = "flowplane-deployed-"
 # One command writes one piece, so that other commands never wait for a whole file.
 PIECE_BYTES: Final = 256 * 1024
 # An upload whose node has failed gives its share of the quota back after this time.

@@ -150,7 +150,7 @@ class Controls(_Request, tag=9):
     """What people have set for the whole cluster, on the first partition. A limit of 0 means its default.
 
     `pauses` has the lasting and the latest pauses, in the order of their beginnings. It is empty with a single
-    partition, and while a node does not read data format 7.
+    partition, and while a node does not read data format 7. Only Camunda 7's clients and models see `tenant_id`.
     """
 
     paused: tuple[str, ...] = ()
@@ -160,6 +160,7 @@ class Controls(_Request, tag=9):
     document_megabytes: int = 0
     document_count: int = 0
     pauses: tuple[Pause, ...] = ()
+    tenant_id: str = ""
 
     def skip_pauses(self, process_ids: tuple[str, ...], time: int) -> int:
         """Return when work of these processes runs that is due at a time, or 0 if it waits for a person."""

@@ -78,6 +78,7 @@ def list_memory(state: State) -> rows.Tables:
         deferred_requests=state.deferred_requests,
         erased_roots=sorted(state.erased_roots),
         changes=state.changes,
+        deployments=list(state.deployments.values()),
     )
 
 
@@ -121,6 +122,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.cluster_variables = ClusterVariables(tables.cluster_variables)
     state.restore_shares(tables.job_shares)
     state.changes = tables.changes
+    state.deployments = {record.key: record for record in tables.deployments}
     state.holds = tables.holds
     state.kept_signals = tables.kept_signals
     state.suspension_marks = tables.suspension_marks

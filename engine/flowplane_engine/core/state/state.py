@@ -131,6 +131,7 @@ class State:
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
         self.catalogue = VersionCatalogue()
+        self.deployments: dict[int, e.DeploymentRecorded] = {}
         self.resources = Resources(self.catalogue)
         self.processes = ProcessVersions(self.catalogue)
         self.attachments = AttachmentTable(self)
@@ -303,6 +304,8 @@ class State:
             e.FormatRaised: self._raise_format,
             e.ResourceDeployed: self._deploy_resource,
             e.ResourceDeleted: self._delete_resource,
+            e.DeploymentRecorded: self._record_deployment,
+            e.DeploymentDeleted: self._delete_deployment,
             e.ControlsChanged: self._change_controls,
             e.FreezeChanged: self._change_freeze,
             e.LogPurged: self._purge_log,
@@ -342,6 +345,13 @@ class State:
         if partition_of_key(event.resource.key) == self.partition:
             self.last_key = event.resource.key
         self.resources.add(event.resource)
+
+    def _record_deployment(self, event: e.DeploymentRecorded) -> None:
+        self.last_key = max(self.last_key, event.key)
+        self.deployments[event.key] = event
+
+    def _delete_deployment(self, event: e.DeploymentDeleted) -> None:
+        del self.deployments[event.key]
 
     def _delete_resource(self, event: e.ResourceDeleted) -> None:
         key = event.key

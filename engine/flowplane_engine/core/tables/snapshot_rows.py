@@ -19,6 +19,7 @@ from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.events import (
     BacklogPostponed,
     Delay,
+    DeploymentRecorded,
     IncidentReason,
     RequestDeferred,
     SignalPostponed,
@@ -247,6 +248,7 @@ class Tables(_Row):
     changes: list[Change] = []
     erased_roots: list[int] = []
     suspension_marks: dict[int, int] = {}
+    deployments: list[DeploymentRecorded] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

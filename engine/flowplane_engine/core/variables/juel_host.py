@@ -45,6 +45,7 @@ class JuelHost:
 
     open_scopes: OpenScopes
     instance: ElementInstance
+    tenant_id: str
     element: Element | None = None
     event_name: str = ""
     flow_id: str = ""
@@ -127,7 +128,7 @@ class JuelHost:
             "name": read_attribute(self.task_headers, "name") or element.name,
             "currentTransitionId": self.flow_id,
             "eventName": self.event_name,
-            "tenantId": "",
+            "tenantId": self.tenant_id,
         }
         if name not in texts:
             raise EvaluationError(f"{owner}.{name} is not supported")

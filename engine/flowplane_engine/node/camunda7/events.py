@@ -12,6 +12,7 @@ import msgspec
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.camunda7.instances import BusinessKey
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router, to_stored
+from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import Deliver, Start
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
@@ -43,12 +44,14 @@ class _MessageBody(Body):
     all: bool = False
     result_enabled: bool = False
     variables_in_result_enabled: bool = False
+    tenant_id: str | None = None
     without_tenant_id: bool = False
 
 
 class _SignalBody(Body):
     name: str
     variables: Variables = {}
+    tenant_id: str | None = None
     without_tenant_id: bool = False
 
 
@@ -127,6 +130,8 @@ class _Correlation:
 
     async def _find_receivers(self, limit: int, instance: int | None = None) -> tuple[list[Json], list[str]]:
         body = self._body
+        if not await selects_tenant(self._cluster, body.tenant_id, without_tenant=body.without_tenant_id):
+            return [], []
         query = {
             "eventName": body.message_name,
             "businessKey": body.business_key,
@@ -187,6 +192,8 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
         require_any(request.scopes, (Scope.READ_INSTANCES,))
         if not body.result_enabled:
             raise Refused("variablesInResultEnabled needs resultEnabled.")
+    if body.tenant_id is not None and body.without_tenant_id:
+        raise Refused("Give either tenantId or withoutTenantId.")
     correlation = _Correlation(request.cluster, body)
     if body.all:
         results = await correlation.send_to_all()
@@ -201,4 +208,5 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
 async def _broadcast(request: Camunda7Request) -> None:
     body = request.read(_SignalBody)
     signal = gateway.BroadcastSignalRequest(signalName=body.name, variables=to_stored(body.variables).decode())
-    await request.call("BroadcastSignal", signal)
+    if await selects_tenant(request.cluster, body.tenant_id, without_tenant=body.without_tenant_id):
+        await request.call("BroadcastSignal", signal)

@@ -12,6 +12,7 @@ from flowplane_engine.core.commands.jobs import MAX_WORKER_NAME_LENGTH
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.node.camunda7.polling import Poll
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
+from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, ReadErrorDetails, Report
 from flowplane_engine.node.server.http import HttpResponse
@@ -47,7 +48,7 @@ class _Topic(Body):
     local_variables: bool = False
     deserialize_values: bool = False
     include_extension_properties: bool = False
-    # No task has a tenant, so this holds for all.
+    tenant_id_in: list[str] = []
     without_tenant_id: bool = False
     business_key: str | None = None
     process_definition_id: str | None = None
@@ -127,6 +128,9 @@ async def _fetch_and_lock(request: Camunda7Request) -> bytes:
         raise Refused("User tasks are not external tasks. Find them at /task.")
     if not limit:
         return b"[]"
+    for name, topic in list(by_name.items()):
+        if not await selects_tenant(request.cluster, topic.tenant_id_in, without_tenant=topic.without_tenant_id):
+            del by_name[name]
     order = msgspec.to_builtins(body.sorting)
     if body.use_priority or not order:
         order.insert(0, {"sortBy": "priority", "sortOrder": "desc"})

@@ -13,6 +13,7 @@ from flowplane_engine.languages.feel import due_time
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
 from flowplane_engine.node.camunda7.former_ids import find_keys
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
+from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import Start
 from flowplane_engine.node.gateway.own_protocol import Lookup, SuspensionChange, TimerChange
 from flowplane_engine.node.gateway.protocol import gateway
@@ -50,6 +51,7 @@ class _SuspensionBody(Body):
 class _SelectionBody(_SuspensionBody):
     process_definition_id: str = ""
     process_definition_key: str = ""
+    process_definition_tenant_id: str | None = None
     process_definition_without_tenant_id: bool = False
     process_instance_ids: Annotated[list[str], msgspec.Meta(max_length=MAX_ROWS)] = []
     process_instance_query: dict[str, Any] | None = None
@@ -126,6 +128,9 @@ async def _select_instances(request: Camunda7Request, body: _SelectionBody) -> l
     elif body.process_definition_id:
         running = {"processDefinitionId": body.process_definition_id}
     elif body.process_definition_key:
+        without_tenant = body.process_definition_without_tenant_id
+        if not await selects_tenant(request.cluster, body.process_definition_tenant_id, without_tenant=without_tenant):
+            return []
         running = {"processDefinitionKey": body.process_definition_key}
     keys = await find_keys(request.cluster, body.process_instance_ids)
     if UNKNOWN_KEY in keys:

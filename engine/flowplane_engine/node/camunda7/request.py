@@ -11,6 +11,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.camunda7.commands import Command, Start
@@ -20,8 +21,8 @@ from flowplane_engine.node.server.http import HttpHead, HttpResponse
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_id
 from flowplane_engine.protocol.camunda7.variables import TypedValue, store_variables
 from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest
-from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Process, Router, Spread
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS, FIRST_CAMUNDA7, Process, Router, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 
 if TYPE_CHECKING:
@@ -52,6 +53,17 @@ class Cluster:
     view: AskView | None
     presence: WorkerPresence
     background: BackgroundTasks
+
+    @property
+    def is_upgraded(self) -> bool:
+        """Whether all nodes know named deployments, start forms and File variables."""
+        return max(self.node.first_replica.state.format, self.node.find_common_format()) >= OUTAGES_FORMAT
+
+    def check_release(self) -> None:
+        """Raise `Refused` unless the cluster `is_upgraded`."""
+        if not self.is_upgraded:
+            reason = f"This needs release {FIRST_APPLICATIONS.release} on all nodes, and nothing was done."
+            raise Refused(f"{reason} Try again after the upgrade.", RpcStatus.UNAVAILABLE)
 
     async def run(self, key: int, command: Command, variables: bytes = NO_VARIABLES) -> bytes:
         """Run a command on the partition of a key. A start goes to any partition."""

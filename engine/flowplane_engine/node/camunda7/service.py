@@ -10,9 +10,19 @@ import msgspec
 
 from flowplane_engine.core.flow.former_ids import may_be_former_id
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
-from flowplane_engine.node.camunda7 import definitions, events, external_tasks, instances, tasks, variables
+from flowplane_engine.node.camunda7 import (
+    definitions,
+    deletions,
+    deployments,
+    events,
+    external_tasks,
+    instances,
+    tasks,
+    variables,
+)
 from flowplane_engine.node.camunda7.former_ids import find_definition_key, find_keys
 from flowplane_engine.node.camunda7.request import Camunda7Request, Cluster
+from flowplane_engine.node.camunda7.tenants import list_tenant_routes
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access, read_parameters
@@ -29,7 +39,16 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.scopes import Authorize
     from flowplane_engine.node.server.http import HttpHead, Responder
 
-_ROUTERS: Final = (definitions.route, instances.route, variables.route, external_tasks.route, tasks.route, events.route)
+_ROUTERS: Final = (
+    definitions.route,
+    deployments.route,
+    deletions.route,
+    instances.route,
+    variables.route,
+    external_tasks.route,
+    tasks.route,
+    events.route,
+)
 # In the place of an id, these words name operations that the engine lacks.
 _OPERATIONS: Final = frozenset({"key", "registered", "report", "statistics", "topic-names"})
 _NO_CONTENT: Final = HttpResponse(HTTPStatus.NO_CONTENT)
@@ -44,6 +63,7 @@ def load_table() -> RouteTable[Route[Camunda7Request]]:
         if declared.dialect is Dialect.CAMUNDA7:
             handler = partial(_forward, f"{declared.method} {declared.path}")
             routes.append(Route(**msgspec.structs.asdict(declared), handler=handler))
+    routes = [each for route in routes for each in list_tenant_routes(route)]
     # "process-definition/key/xml" asks for the process named xml.
     routes.sort(key=lambda route: "/key/" not in route.path)
     return RouteTable(Dialect.CAMUNDA7, routes)

@@ -66,8 +66,12 @@ ADDED_FIELDS: Final = {
         AddedField("batchOperation", 2, "CreatedBatchOperation"),
     ],
     "DeployProcessResponse": [AddedField("warnings", 2047, "string", is_repeated=True)],
-    "DeployResourceRequest": [AddedField("dialect", 1000, "bytes")],
-    "DeployResourceResponse": [AddedField("warnings", 2047, "string", is_repeated=True)],
+    # `details` holds `DeploymentDetails`, and `receipt` holds a `DeploymentReceipt`.
+    "DeployResourceRequest": [AddedField("dialect", 1000, "bytes"), AddedField("details", 1001, "bytes")],
+    "DeployResourceResponse": [
+        AddedField("receipt", 1001, "bytes"),
+        AddedField("warnings", 2047, "string", is_repeated=True),
+    ],
     "ModifyProcessInstanceRequest": [AddedField("moveInstructions", 5, "bytes", is_repeated=True)],
     "ModifyProcessInstanceRequest.TerminateInstruction": [AddedField("elementId", 2, "bytes")],
 }

@@ -66,6 +66,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         **AttachmentCalls(partition).handlers,
         "GetProcessXml": definitions.get_process_xml,
         "DeployPreviewed": deployments.deploy_previewed,
+        "DeleteDeployment": deletions.delete_deployment,
         "CheckUnused": deletions.check_unused,
         "GetDecisionXml": definitions.get_decision_xml,
         "GetDecisionFileXml": definitions.get_decision_file_xml,

@@ -38,7 +38,7 @@ _RESPONSE_SECONDS: Final = 45.0
 _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
-_CHANGES: Final = frozenset({"SetJobLimit", "ChangeClusterVariable", "DeleteResource"})
+_CHANGES: Final = frozenset({"SetJobLimit", "ChangeClusterVariable", "DeleteResource", "DeleteDeployment"})
 _CONTROLS: Final = frozenset({"PauseProcess", "SetLimits"})
 _STARTS: Final = frozenset({"CreateProcessInstance", "CreateProcessInstanceWithResult"})
 _MESSAGES: Final = frozenset({"PublishMessage", "CorrelateMessage"})
@@ -206,6 +206,8 @@ def _list_changed_keys(name: str, response: Any) -> set[int]:
     """Return the keys of the versions that were deployed or deleted, or the key that stands for settings."""
     if name == "DeleteResource":
         return {int(response.resourceKey)}
+    if name == "DeleteDeployment":
+        return set(response.versions)
     if name == "DeployPreviewed":
         return {version.key for version in response.items}
     if name == "DeployProcess":

@@ -75,9 +75,11 @@ class DeployProcessResponse(gateway_pb2.DeployProcessResponse):  # type: ignore[
 
 class DeployResourceRequest(gateway_pb2.DeployResourceRequest):  # type: ignore[misc]
     dialect: bytes
+    details: bytes
     def __init__(self, **fields: Any) -> None: ...
 
 class DeployResourceResponse(gateway_pb2.DeployResourceResponse):  # type: ignore[misc]
+    receipt: bytes
     warnings: MutableSequence[str]
     def __init__(self, **fields: Any) -> None: ...
 

@@ -80,6 +80,27 @@ class DeployedVersions(OwnMessage):
     items: list[DeployedVersion]
 
 
+class DeploymentReceipt(OwnMessage):
+    """The record of a named deployment.
+
+    Attributes:
+        holders: the key of the latest deployment of each of its versions.
+        other_files: the names of the files that are no models, by the keys of these deployments.
+    """
+
+    key: int
+    time: int
+    holders: dict[int, int] = {}
+    other_files: dict[int, list[str]] = {}
+
+
+class DeploymentRemoval(OwnMessage):
+    """A deployment, and the versions that are deleted with it."""
+
+    key: int
+    versions: list[int]
+
+
 class PartitionSearch(OwnMessage):
     """Searches the user tasks of a partition."""
 
@@ -417,6 +438,7 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "StartCamunda7": (Camunda7Call, Found),
     "GetProcessXml": (Lookup, Found),
     "DeployPreviewed": (PreviewedDeployment, DeployedVersions),
+    "DeleteDeployment": (DeploymentRemoval, DeploymentRemoval),
     "CheckUnused": (Lookup, Done),
     "GetDecisionXml": (Lookup, Found),
     "GetDecisionFileXml": (Lookup, Found),

@@ -86,17 +86,25 @@ class Router:
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
         }
         routed: Handlers = {name: partial(self._route, name, choose) for name, choose in choices.items()}
-        return routed | {"DeleteResource": self._delete_resource}
+        return routed | {"DeleteResource": self._delete_resource, "DeleteDeployment": self._delete_deployment}
 
     async def _delete_resource(self, request: Any) -> Any:
-        """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
         if self._node.find_common_format() < CONTROLS_FORMAT:
             reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)
+        await self._check_unused(request.resourceKey)
+        return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
+
+    async def _delete_deployment(self, request: Any) -> Any:
+        for key in request.versions:
+            await self._check_unused(key)
+        return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteDeployment", request)
+
+    async def _check_unused(self, key: int) -> None:
+        """Ask the leaders, because this node's replicas may lack an instance that was just acknowledged."""
         for partition in range(FIRST_PARTITION + 1, self._node.layout.partitions + 1):
             if partition not in self._node.postponed_partitions:
-                await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
-        return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
+                await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(key))
 
     async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
         return await self._leaders.call(partial(choose, request), name, request)

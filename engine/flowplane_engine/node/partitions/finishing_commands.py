@@ -16,6 +16,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.complete_user_task,
         Engine.delete_attachments,
         Engine.delete_kept_messages,
+        Engine.delete_deployment,
         Engine.delete_messages,
         Engine.delete_resource,
         Engine.deliver_message,

@@ -16,7 +16,7 @@ from urllib.parse import quote
 import msgspec
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
-from flowplane_engine.core.records.attachment_rows import PIECE_BYTES, REFERENCE_MARK, Attachment
+from flowplane_engine.core.records.attachment_rows import DEPLOYED_PREFIX, PIECE_BYTES, REFERENCE_MARK, Attachment
 from flowplane_engine.node.gateway import own_protocol as own
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.calls.attachments import invalid_link, no_attachment, sign_link
@@ -76,6 +76,7 @@ async def _upload(request: RestRequest) -> HttpResponse:
     if others:
         raise invalid_argument("This route takes one file. Send several to /v2/documents/batch.")
     given = request.parameters.get("documentId", "")
+    _refuse_deployed(given)
     # Clients and forms would change such an id when they put it into a path.
     if len(given) > _MAX_ID_LENGTH or not given.isprintable() or given != given.strip() or given in (".", ".."):
         raise invalid_argument(
@@ -187,21 +188,38 @@ async def _download(request: RestRequest) -> HttpResponse:
 
 
 async def _read(request: RestRequest, attachment: Attachment) -> HttpResponse:
+    content = await read_content(request.handlers, attachment)
+    return describe_download(content, attachment.file_name, attachment.content_type)
+
+
+async def read_content(handlers: Handlers, attachment: Attachment) -> bytes:
+    """Return all pieces of an attachment."""
     content = BytesIO()
     for key in attachment.piece_keys:
-        content.write((await request.call("ReadAttachment", own.PieceTransfer(attachment.key, key))).content)
+        content.write((await handlers["ReadAttachment"](own.PieceTransfer(attachment.key, key))).content)
         await asyncio.sleep(0)
-    media = _MEDIA_TYPE.fullmatch(attachment.content_type)
+    return content.getvalue()
+
+
+def describe_download(content: bytes, file_name: str, content_type: str) -> HttpResponse:
+    """Return a response that a browser saves as a file, and never runs."""
+    media = _MEDIA_TYPE.fullmatch(content_type)
     is_inert = media and not _ACTIVE_TYPE.search(media[1])
-    name = "".join(char if char.isprintable() and char not in "/\\" else "_" for char in attachment.file_name)
+    name = "".join(char if char.isprintable() and char not in "/\\" else "_" for char in file_name)
     plain = re.sub(r"[^A-Za-z0-9 ._()-]", "_", name)
     disposition = "content-disposition", f"attachment; filename=\"{plain}\"; filename*=UTF-8''{quote(name)}"
-    media_type = attachment.content_type if is_inert else ANY_TYPE
-    return HttpResponse(HTTPStatus.OK, content.getvalue(), media_type, (disposition, *_INERT))
+    return HttpResponse(HTTPStatus.OK, content, content_type if is_inert else ANY_TYPE, (disposition, *_INERT))
+
+
+def _refuse_deployed(attachment_id: str) -> None:
+    """Otherwise a worker could replace the HTML form of a deployment."""
+    if attachment_id.startswith(DEPLOYED_PREFIX):
+        raise invalid_argument("Such a document is a deployment's file, and comes and goes only with its deployment.")
 
 
 @route("DELETE", "/documents/{name}", scopes=_WRITERS, parameters=("storeId",))
 async def _delete(request: RestRequest) -> None:
+    _refuse_deployed(request.names[0])
     if not (await request.call("DeleteAttachments", own.AttachmentRemoval([request.names[0]]))).count:
         raise no_attachment(request.names[0])
 

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
+from json import detect_encoding
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.dialects import read_setting
 
 if TYPE_CHECKING:
+    from collections.abc import Container
+
     from flowplane_engine.protocol.types import Json
 
 
@@ -31,3 +34,21 @@ def describe_file(content: bytes, process_id: str) -> Json:
 def read_documentation(xml: document.XmlElement) -> str | None:
     """Return an element's documentation."""
     return "\n\n".join((child.text or "").strip() for child in document.children(xml, "documentation")) or None
+
+
+def find_diagram(definition: Json, file_names: Container[str]) -> str | None:
+    """Return the image that is named after a definition's file, such as order.png or order.KEY.png for order.bpmn."""
+    stem = re.sub(r"bpmn(20\.xml)?$", "", definition["resource"] or "")
+    for ending in ("png", "jpg", "gif", "svg"):
+        for name in (f"{stem}{definition['key']}.{ending}", stem + ending):
+            if name in file_names:
+                return name
+    return None
+
+
+def decode_xml(xml: bytes) -> str:
+    """Return a deployed file as text."""
+    encoding: str = detect_encoding(xml)
+    if declared := re.match(rb"""<\?xml[^>]*encoding=["']([\w-]+)""", xml):
+        encoding = declared[1].decode()
+    return xml.decode(encoding)

@@ -12,6 +12,8 @@ from flowplane_engine.languages.bpmn.assignments import read_time, write_time
 UNKNOWN_KEY: Final = -1
 # The routes at which a node asks the view for the receivers of a message, and for the tasks that a filter lets it lock.
 RECEIVERS_PATH: Final = "/message/receivers"
+# Here it asks for the top-level instances that use some versions.
+ROOTS_PATH: Final = "/process-definition/roots"
 # The id is any key of the cell that is asked.
 CANDIDATES_PATH: Final = "/external-task/candidates/{id}"
 FORMER_IDS_PATH: Final = "/former-ids/{id}"

@@ -13,6 +13,7 @@ from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tables import snapshot_rows as rows
 from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
 from flowplane_engine.storage.records import StoredBatch
+from flowplane_engine.view.history import deployments
 from flowplane_engine.view.history.decisions import Decisions
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.user_tasks import UserTasks
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 _RESTORED_AT_ONCE: Final = 2000
 _BEGINNINGS: Final[frozenset[type]] = frozenset(
-    {e.JobCreated, e.SignalBroadcast, e.ResourceDeployed, e.ResourceDeleted, e.ElementMigrated}
+    {e.JobCreated, e.SignalBroadcast, e.ResourceDeployed, e.ResourceDeleted, e.ElementMigrated, *deployments.EVENTS}
 )
 
 
@@ -70,6 +71,8 @@ class TasksAndDecisions:
                 self._decisions.delete_resource(event.key)
             elif isinstance(event, e.ElementMigrated):
                 self._tasks.migrate_ended(event.key)
+            elif isinstance(event, deployments.EVENTS) and self._stores_resources:
+                deployments.apply_event(self._database, event)
         self._tasks.apply(batches, creates_tasks=creates_tasks)
         self._database.execute("REPLACE INTO task_positions VALUES (?, ?)", (self._partition, position))
         self.position = position
@@ -102,3 +105,4 @@ class TasksAndDecisions:
         known = self._decisions.list_resources()
         yield from map(e.ResourceDeleted, known - {it.key for it in tables.resources})
         yield from (e.ResourceDeployed(it) for it in tables.resources if it.key not in known)
+        yield from deployments.list_changes(self._database, tables)

@@ -65,6 +65,13 @@ def model(name, *steps, trigger="", extra=""):
         {"".join(xml for _, xml in path)}{"".join(flows)}{extra}</process></definitions>""".encode()
 
 
+def decision(name):
+    return f"""<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/"
+        id="{name}-file" name="Sizes" namespace="tests">
+        <decision id="{name}" name="Größe"><variable name="size" typeRef="integer"/>
+        <literalExpression><text>1</text></literalExpression></decision></definitions>""".encode()
+
+
 class Api:
     """Calls /engine-rest. With `retries`, it repeats a request that gets 503."""
 
@@ -103,7 +110,12 @@ class Api:
         return {item["id"] for item in self.get(path, **parameters)}
 
     def deploy(self, content, file_name="model.bpmn"):
-        return result_of(self.send("POST", "deployment/create", files={file_name: (file_name, content)}))
+        return self.deploy_files({file_name: content})
+
+    def deploy_files(self, files, **options):
+        parts = {name: (name, content) for name, content in files.items()}
+        fields = {name.replace("_", "-"): value for name, value in options.items()}
+        return result_of(self.send("POST", "deployment/create", files=parts, data=fields))
 
     def start(self, name, business_key=None, variables=None):
         return self.post(f"process-definition/key/{name}/start", businessKey=business_key, variables=variables)["id"]

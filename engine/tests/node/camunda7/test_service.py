@@ -69,14 +69,14 @@ def test_each_filter_and_order_is_valid_sql_and_an_unknown_one_is_refused(ours):
             assert next(status for status in statuses if status != 400) == 200, (route.path, name)
         for name in listing.sorts:
             ours.get(route.path, sortBy=name, sortOrder="desc", maxResults=1)
-        assert_refused(send(params={"tenantIdIn": "north"}), 400, "tenantIdIn")
+        assert ours.get(route.path, tenantIdIn="north") == []
+        assert_refused(send(params={"colour": "red"}), 400, "colour")
 
 
 def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
     ours.deploy(model(name, external(name)))
     instance = ours.start(name)
     start = f"POST process-definition/key/{name}/start"
-    fetch = {"workerId": "w", "maxTasks": 1, "topics": [{"topicName": name, "lockDuration": 1, "tenantIdIn": ["a"]}]}
     serialized = typed("Object", "rO0", serializationDataFormat="application/x-java-serialized-object")
     cases = [
         (start, {"skipIoMappings": True}, "skipIoMappings"),
@@ -88,7 +88,6 @@ def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
         (start, {"variables": {"a": {"total": 1}}}, "total"),
         (start, {"variables": {"a": 1}}, "Write each variable as"),
         (start, [], "not valid"),
-        ("POST external-task/fetchAndLock", fetch, "tenantIdIn"),
         ("POST signal", {"name": name, "executionId": instance}, "executionId"),
         (f"POST process-instance/{instance}/variables", {"modifications": values(a=1), "deletions": ["b"]}, "delete"),
         (f"DELETE process-instance/{instance}?skipSubprocesses=true", None, "skipSubprocesses"),
@@ -112,12 +111,14 @@ def test_a_request_with_the_wrong_method_learns_the_right_one(ours):
     assert_refused(ours.send("GET", "process-definition/key/order/start"), 501, "This path takes POST.")
 
 
-def test_each_file_that_cannot_run_is_named_with_a_way_out(ours, name):
+def test_each_file_that_cannot_run_is_named_in_a_warning(ours, name):
     sketch = model("sketch").replace(b'isExecutable="true"', b'isExecutable="false"')
     files = {"a": ("a.bpmn", model(name)), "b": ("b.bpmn", sketch), "c": ("c.form", b"{}")}
-    message = ours.send("POST", "deployment/create", files=files).json()["message"]
-    assert re.findall(r"(\S+) cannot be deployed:\n.*leave the file out", message) == ["b.bpmn", "c.form"]
-    assert ours.get("process-definition", key=name) == []
+    warnings = ours.send("POST", "deployment/create", files=files).json()["warnings"]
+    found = {it["resourceName"]: it["code"] for it in warnings}
+    assert (found["b.bpmn"], found["c.form"]) == ("NOT_EXECUTABLE", "INVALID_FORM")
+    for file_name in ("broken.bpmn", "broken.dmn", "broken.form", "case.cmmn"):
+        assert_refused(ours.send("POST", "deployment/create", files={"a": (file_name, b"<a")}), 400, file_name)
 
 
 def test_variables_keep_their_types_through_a_modification_if_the_new_values_fit(ours, node, name):

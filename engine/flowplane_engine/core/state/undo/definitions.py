@@ -105,6 +105,8 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.AttachmentContinued: _plan_piece,
     e.AttachmentDeleted: _plan_attachment_deletion,
     e.ResourceDeleted: _plan_resource_deletion,
+    e.DeploymentRecorded: lambda state, _: plan_copies(state, "deployments"),
+    e.DeploymentDeleted: lambda state, _: plan_copies(state, "deployments"),
     e.ControlsChanged: lambda state, _: (_restore_controls, state.controls),
     e.ClusterVariablesSet: lambda state, _: plan_attribute(state, "cluster_variables"),
     e.FormatRaised: lambda state, _: plan_attribute(state, "format"),

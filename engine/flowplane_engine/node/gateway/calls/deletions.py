@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.commands.deletions import check_unused
 from flowplane_engine.node.gateway.arguments import refuse_field
 from flowplane_engine.node.gateway.calls.change_log import find_author
-from flowplane_engine.node.gateway.own_protocol import Done, Lookup
+from flowplane_engine.node.gateway.own_protocol import DeploymentRemoval, Done, Lookup
 from flowplane_engine.node.gateway.protocol import gateway
 
 if TYPE_CHECKING:
@@ -34,6 +34,12 @@ class DeletionCalls:
             author=find_author(),
         )
         return describe_deletion(request.resourceKey)
+
+    async def delete_deployment(self, request: DeploymentRemoval) -> DeploymentRemoval:
+        """Delete a named deployment, with the versions and files that no other one holds."""
+        delete = self._partition.engine.delete_deployment
+        versions = await self._partition.submit(delete, request.key, request.versions, author=find_author())
+        return DeploymentRemoval(request.key, versions)
 
     async def check_unused(self, request: Lookup) -> Done:
         """Refuse if an instance on this partition needs a version."""

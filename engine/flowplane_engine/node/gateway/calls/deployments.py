@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import secrets
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
+from flowplane_engine.core.commands.deployment_records import DeploymentDetails, find_holders
 from flowplane_engine.core.commands.deployments import CheckedFiles, check_decisions, kind_of, list_checked
 from flowplane_engine.core.records.changes import Author
 from flowplane_engine.core.records.requests import AddForm
@@ -13,7 +17,12 @@ from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
 from flowplane_engine.node.gateway.calls.change_log import find_author
-from flowplane_engine.node.gateway.own_protocol import DeployedVersion, DeployedVersions, PreviewedDeployment
+from flowplane_engine.node.gateway.own_protocol import (
+    DeployedVersion,
+    DeployedVersions,
+    DeploymentReceipt,
+    PreviewedDeployment,
+)
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.warnings import attach_warnings
 
@@ -27,6 +36,9 @@ if TYPE_CHECKING:
 # Beside a thread that computes, each of the node's system calls waits for the interpreter's lock. That delays other
 # callers more than one turn for a file of this size does.
 _MAX_BYTES_IN_TURN: Final = 512 * 1024
+# These are the limits of Camunda 7.
+_MAX_TENANT_LENGTH: Final = 64
+_MAX_NAME_LENGTH: Final = 255
 
 
 class DeploymentCalls:
@@ -39,16 +51,37 @@ class DeploymentCalls:
     async def deploy_resources(self, request: gateway.DeployResourceRequest) -> gateway.DeployResourceResponse:
         """Deploy files atomically."""
         check_tenant(request.tenantId)
-        deployed = await self._deploy(
-            [(resource.name, resource.content) for resource in request.resources], choice=_read_choice(request.dialect)
-        )
-        response = gateway.DeployResourceResponse(
-            key=_key_of(deployed),
-            deployments=chain.from_iterable(map(_describe, deployed)),
-            tenantId=DEFAULT_TENANT,
-        )
+        files = [(resource.name, resource.content) for resource in request.resources]
+        response = gateway.DeployResourceResponse(tenantId=DEFAULT_TENANT)
+        if request.details:
+            receipt, deployed = await self._deploy_named(files, _read_details(request.details))
+            response.receipt = receipt.SerializeToString()
+        else:
+            deployed = await self._deploy(files, choice=_read_choice(request.dialect))
+            response.key = _key_of(deployed)
+        response.deployments.extend(chain.from_iterable(map(_describe, deployed)))
         attach_warnings(response, deployed)
         return response
+
+    async def _deploy_named(
+        self, models: Sequence[tuple[str, bytes]], details: DeploymentDetails
+    ) -> tuple[DeploymentReceipt, list[Deployed]]:
+        if not models and not details.other_files:
+            raise invalid_argument("The deployment has no files.")
+        partition = self._partition
+        checked = await self._check_tables(models, DialectChoice.CAMUNDA7)
+        if checked:
+            await partition.take_turn("checked deployment")
+        engine = partition.engine
+        record, deployed = await partition.submit(
+            engine.deploy_named, models, details, partition.host.find_common_format(), checked, author=find_author()
+        )
+        receipt = DeploymentReceipt(record.key, record.time)
+        holders = find_holders(engine.state)
+        receipt.holders = {key: holders[key] for key in holders.keys() & {item.model.key for item in deployed}}
+        for key in set(receipt.holders.values()):
+            receipt.other_files[key] = [file.name for file in engine.state.deployments[key].files if not file.versions]
+        return receipt, deployed
 
     async def deploy_processes(self, request: gateway.DeployProcessRequest) -> gateway.DeployProcessResponse:
         """Deploy files by the older call, which knows processes only."""
@@ -103,6 +136,19 @@ class DeploymentCalls:
                 await self._partition.take_turn("check of tables")
                 return check_decisions(tables, choice)
             return await asyncio.to_thread(check_decisions, tables, choice)
+
+
+def _read_details(content: bytes) -> DeploymentDetails:
+    try:
+        details = msgspec.msgpack.decode(content, type=DeploymentDetails)
+    except (msgspec.DecodeError, UnicodeError):
+        raise invalid_argument("The deployment's details are not valid.") from None
+    if len(details.tenant_id) > _MAX_TENANT_LENGTH or not details.tenant_id.isprintable():
+        raise invalid_argument(f"A tenant-id has up to {_MAX_TENANT_LENGTH} printable characters.")
+    if any(len(name) > _MAX_NAME_LENGTH for name, _ in details.other_files):
+        raise invalid_argument(f"A file's name has up to {_MAX_NAME_LENGTH} characters.")
+    details.link_secret = secrets.token_bytes(32)
+    return details
 
 
 def _read_choice(dialect: bytes) -> DialectChoice:

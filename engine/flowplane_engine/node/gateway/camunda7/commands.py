@@ -10,6 +10,8 @@ from typing import TypeAlias
 import msgspec
 
 from flowplane_engine.core.commands.external_tasks import ExternalWork
+from flowplane_engine.core.records.events import DeployedFile
+from flowplane_engine.languages.bpmn.graph import ResourceKind
 
 
 class _Command(msgspec.Struct, tag=True, omit_defaults=True):
@@ -123,6 +125,27 @@ class Evaluate(_Command):
     decision_key: int
 
 
+class ReadTenant(_Command):
+    """Asks for the cluster's tenant id."""
+
+
+class ReadDeployment(_Command):
+    """Asks for the `DeploymentContents` of a deployment, or of the latest one that holds a version."""
+
+    of_version: bool
+
+
+class DeploymentContents(msgspec.Struct):
+    """A deployment's files by their ids, and the kinds of the versions that no other deployment holds."""
+
+    files: dict[str, DeployedFile]
+    exclusive: dict[int, ResourceKind]
+
+
+class ReadModelFile(_Command):
+    """Asks for the file of a version."""
+
+
 Command: TypeAlias = (
     Fetch
     | ReadQueues
@@ -135,4 +158,7 @@ Command: TypeAlias = (
     | WriteVariables
     | CompleteTask
     | Evaluate
+    | ReadTenant
+    | ReadDeployment
+    | ReadModelFile
 )

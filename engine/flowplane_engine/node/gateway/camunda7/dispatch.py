@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.camunda7 import commands, external_tasks, instances
+from flowplane_engine.node.gateway.camunda7 import commands, deployments, external_tasks, instances
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
 from flowplane_engine.node.gateway.work_kinds import classify_job, classify_start
 
@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
 
 _HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[bytes]]]] = {
+    commands.ReadTenant: deployments.read_tenant,
+    commands.ReadDeployment: deployments.read_deployment,
+    commands.ReadModelFile: deployments.read_model_file,
     commands.Fetch: external_tasks.fetch_tasks,
     commands.ReadQueues: external_tasks.read_queues,
     commands.Lock: external_tasks.lock_task,

@@ -123,7 +123,7 @@ def _describe(fetch: Fetch, engine: Engine, job: Job) -> LockedTask:
         "errorMessage": None,
         "errorDetails": None,
         "suspended": False,
-        "tenantId": None,
+        "tenantId": engine.state.controls.tenant_id or None,
         "variables": _describe_variables(fetch, engine, job),
         "extensionProperties": {},
     }

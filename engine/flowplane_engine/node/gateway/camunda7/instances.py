@@ -69,7 +69,7 @@ async def start(partition: Partition, call: Camunda7Call, command: Start) -> byt
             "caseInstanceId": None,
             "ended": instance.key not in engine.state.instances,
             "suspended": False,
-            "tenantId": None,
+            "tenantId": engine.state.controls.tenant_id or None,
         }
         if command.returns_variables:
             described["variables"] = write_variables(instance.variables, instance.types)
@@ -97,7 +97,7 @@ async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) ->
             "id": str(subscription.owner.key),
             "processInstanceId": str(instance.key),
             "ended": instance.key not in engine.state.instances,
-            "tenantId": None,
+            "tenantId": engine.state.controls.tenant_id or None,
         }
         if command.returns_variables:
             described["variables"] = write_variables(instance.variables, instance.types)

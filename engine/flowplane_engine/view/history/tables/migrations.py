@@ -165,6 +165,16 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM passed_business_ids WHERE instance = old.key; END""",
         ),
     ),
+    # See `view.history.deployments`. `other_files` is a JSON list of names, and `tenant` has at most one row.
+    82: Migration(
+        tables={
+            "deployments": "(key INTEGER PRIMARY KEY, name TEXT, source TEXT, deployed_at INT, other_files TEXT)",
+            "deployment_versions": """(version INT, deployment INT, is_borrowed INT,
+                PRIMARY KEY (version, deployment)) WITHOUT ROWID""",
+            "tenant": "(number INTEGER PRIMARY KEY, id TEXT)",
+        },
+        statements=("CREATE INDEX versions_by_deployment ON deployment_versions (deployment)",),
+    ),
     60: Migration(shared_values.TABLES, statements=shared_values.STATEMENTS),
     # Each instance of a suspended tree. A row may outlast its instance's end.
     64: Migration(

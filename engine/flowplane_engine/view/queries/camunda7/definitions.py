@@ -1,15 +1,17 @@
-"""Process definitions, decision definitions and deployments. Each version of a model counts as one deployment."""
+"""Process definitions, decision definitions and deployments."""
 
 from __future__ import annotations
 
-import re
+import json
 from functools import partial
-from json import detect_encoding
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.protocol.camunda7.definitions import decode_xml, find_diagram
+from flowplane_engine.protocol.camunda7.names import ROOTS_PATH
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import Spread
-from flowplane_engine.view.queries.camunda7.filters import ALL, COMMON, among, equal, like, only, with_operator
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS, Spread
+from flowplane_engine.protocol.searches.pages import MAX_ROWS
+from flowplane_engine.view.queries.camunda7.filters import COMMON, among, equal, inside, like, only, with_operator
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, get_item, make_router
 from flowplane_engine.view.queries.camunda7.members import DEFINITION_ID, ID, MOMENT, shown_as, sort_by
 from flowplane_engine.view.queries.camunda7.models import describe_definitions, read_file
@@ -21,6 +23,9 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.view.queries.request import ViewRequest
 
+_ROOTS: Final = f"""
+SELECT DISTINCT r.key, r.definition FROM instances i CROSS JOIN instances r ON r.key = coalesce(i.root, i.key)
+WHERE i.state = 'active' AND i.definition IN (SELECT value FROM json_each(?)) LIMIT {MAX_ROWS + 1}"""
 _IS_LATEST_DECISION: Final = "c.version = (SELECT max(o.version) FROM decisions o WHERE o.id = c.id)"
 
 
@@ -37,6 +42,26 @@ def _filter_versions(members: dict[str, ResultMember]) -> dict[str, FieldFilter]
     }
 
 
+def _deployment_of(version: str) -> ResultMember:
+    """A version that no named deployment holds is its own deployment."""
+    return column(
+        f"coalesce((SELECT max(deployment) FROM deployment_versions WHERE version = {version}), {version})", ID
+    )
+
+
+def _in_deployment(version: str) -> FieldFilter:
+    holders = f"SELECT deployment FROM deployment_versions WHERE version = {version} UNION ALL SELECT {version}"
+    return inside(f"EXISTS (SELECT 1 FROM ({holders}) WHERE {{}})", equal(column("deployment", ID)))
+
+
+def _describe_processes(request: ViewRequest, definitions: list[Json]) -> None:
+    describe_definitions(request, definitions)
+    query = "SELECT other_files FROM deployments WHERE key = ?"
+    for definition in definitions:
+        for (names,) in request.database.execute(query, (definition["deploymentId"],)):
+            definition["diagram"] = find_diagram(definition, json.loads(names))
+
+
 _PROCESS: Final = {
     "id": shown_as(column("d.key", ID), DEFINITION_ID),
     "key": column("d.process_id"),
@@ -44,7 +69,7 @@ _PROCESS: Final = {
     "version": column("d.version", NUMBER),
     "versionTag": column("dd.version_tag"),
     "resource": column("dd.resource_name"),
-    "deploymentId": column("d.key", ID),
+    "deploymentId": _deployment_of("d.key"),
 }
 _PROCESSES: Final = Listing(
     "process definition",
@@ -53,17 +78,17 @@ _PROCESSES: Final = Listing(
     "d.key",
     _PROCESS,
     constants={},
-    finish=describe_definitions,
+    finish=_describe_processes,
     filters={
         "processDefinitionId": equal(_PROCESS["id"]),
         "processDefinitionIdIn": among(_PROCESS["id"]),
         **_filter_versions(_PROCESS),
+        "deploymentId": _in_deployment("d.key"),
         "latestVersion": only(IS_LATEST),
         "versionTag": equal(_PROCESS["versionTag"]),
         "versionTagLike": like(_PROCESS["versionTag"]),
         "withoutVersionTag": only("dd.version_tag IS NULL"),
         "deployedAfter": with_operator(column("d.deployed_at", MOMENT), "$gt"),
-        "includeProcessDefinitionsWithoutTenantId": ALL,
         **COMMON,
     },
     in_later_cells=None,
@@ -76,7 +101,7 @@ _DECISION: Final = {
     "name": column("c.name"),
     "version": column("c.version", NUMBER),
     "resource": column("f.resource_name"),
-    "deploymentId": column("f.key", ID),
+    "deploymentId": _deployment_of("f.key"),
     "decisionRequirementsDefinitionId": column("f.id || ':' || f.version || ':' || f.key"),
     "decisionRequirementsDefinitionKey": column("f.id"),
 }
@@ -91,9 +116,8 @@ _DECISIONS: Final = Listing(
         "decisionDefinitionId": equal(_DECISION["id"]),
         "decisionDefinitionIdIn": among(_DECISION["id"]),
         **_filter_versions(_DECISION),
+        "deploymentId": _in_deployment("f.key"),
         "latestVersion": only(_IS_LATEST_DECISION),
-        "withoutTenantId": ALL,
-        "includeDecisionDefinitionsWithoutTenantId": ALL,
     },
     in_later_cells=None,
     sorts=sort_by("id", "key", "name", "version", "deploymentId", deployTime="id"),
@@ -101,23 +125,27 @@ _DECISIONS: Final = Listing(
 
 _DEPLOYMENT: Final = {
     "id": column("x.key", ID),
-    "name": column("x.resource_name"),
+    "name": column("x.name"),
+    "source": column("x.source"),
     "deploymentTime": column("x.deployed_at", MOMENT),
 }
 _DEPLOYMENTS: Final = Listing(
     "deployment",
-    f"""(SELECT d.key, resource_name, deployed_at FROM {_PROCESSES.source} WHERE {_PROCESSES.where}
-        UNION ALL SELECT key, resource_name, deployed_at FROM resources) x""",
-    "1",
+    f"""(SELECT key, name, source, deployed_at FROM deployments
+        UNION ALL SELECT d.key, resource_name, NULL, deployed_at FROM {_PROCESSES.source} WHERE {_PROCESSES.where}
+        UNION ALL SELECT key, resource_name, NULL, deployed_at FROM resources) x""",
+    "NOT EXISTS (SELECT 1 FROM deployment_versions WHERE version = x.key AND NOT is_borrowed)",
     "x.key",
     _DEPLOYMENT,
-    constants={"links": (), "source": None, "tenantId": None},
+    constants={"links": (), "tenantId": None},
     filters={
         "id": equal(_DEPLOYMENT["id"]),
+        "name": equal(_DEPLOYMENT["name"]),
+        "nameLike": like(_DEPLOYMENT["name"]),
+        "source": equal(_DEPLOYMENT["source"]),
+        "withoutSource": only("x.source IS NULL"),
         "after": with_operator(_DEPLOYMENT["deploymentTime"], "$gt"),
         "before": with_operator(_DEPLOYMENT["deploymentTime"], "$lt"),
-        "withoutTenantId": ALL,
-        "includeDeploymentsWithoutTenantId": ALL,
     },
     in_later_cells=None,
     sorts=sort_by("id", "name", "deploymentTime"),
@@ -126,11 +154,17 @@ _DEPLOYMENTS: Final = Listing(
 
 def _get_xml(request: ViewRequest, member: str = "id", condition: str = "1") -> Json:
     definition_id = get_item(_PROCESSES, request, member, condition)["id"]
-    xml = read_file(request, definition_id)
-    encoding: str = detect_encoding(xml)
-    if declared := re.match(rb"""<\?xml[^>]*encoding=["']([\w-]+)""", xml):
-        encoding = declared[1].decode()
-    return {"id": definition_id, "bpmn20Xml": xml.decode(encoding)}
+    return {"id": definition_id, "bpmn20Xml": decode_xml(read_file(request, definition_id))}
+
+
+def _list_roots(request: ViewRequest) -> list[tuple[int, int]]:
+    """Return the top-level instances above the running instances of some versions, each with its own version."""
+    versions = request.read_body(dict[str, list[int]])["versions"]
+    return request.database.execute(_ROOTS, (json.dumps(versions),)).fetchall()
+
+
+def _merge_roots(_request: ViewRequest, parts: list[list[tuple[int, int]]]) -> list[tuple[int, int]]:
+    return [root for part in parts for root in part]
 
 
 route = make_router(Scope.DEPLOY, spread=Spread.FIRST_CELL)
@@ -146,3 +180,4 @@ route.add(
 )
 add_lists(route, "/deployment", _DEPLOYMENTS, "GET")
 route.add("GET", "/deployment/{id}", partial(get_item, _DEPLOYMENTS))
+route.add("POST", ROOTS_PATH, _list_roots, is_internal=True, merge=_merge_roots, since=FIRST_APPLICATIONS)

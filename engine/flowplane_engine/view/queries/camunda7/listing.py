@@ -14,8 +14,10 @@ from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router,
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
+from flowplane_engine.view.history.deployments import read_tenant
 from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
 from flowplane_engine.view.queries.camunda7.ids import show_former_ids
+from flowplane_engine.view.queries.camunda7.tenants import take_tenant_filters
 from flowplane_engine.view.queries.merges import add_up
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter, all_of
@@ -253,6 +255,8 @@ def _take_order(listing: Listing, query: Json) -> list[tuple[str, str]]:
         orders.append({name: query.pop(name, None) for name in ("sortBy", "sortOrder")})
     terms = []
     for order in orders:
+        if order.get("sortBy") == "tenantId":
+            continue
         name = listing.sorts.get(str(order.get("sortBy")))
         if name is None or order.get("sortOrder") not in ("asc", "desc"):
             raise Refused(f"An order needs the sortOrder asc or desc, and as its sortBy: {', '.join(listing.sorts)}.")
@@ -265,7 +269,11 @@ def _take_order(listing: Listing, query: Json) -> list[tuple[str, str]]:
 
 
 def _compile(listing: Listing, request: ViewRequest, query: Json, values: Bindings) -> str:
+    is_of_tenant = take_tenant_filters(query, read_tenant(request.database))
     conditions = [listing.where, *compile_group(query, listing.filters, values).values()]
+    if not is_of_tenant:
+        # A literal would make SQLite drop the other conditions, and then miss the index that a source names.
+        conditions.append(values.add(0))
     if listing.in_later_cells and not request.view.cells.is_first:
         conditions.append(listing.in_later_cells)
     return all_of(conditions)
@@ -289,5 +297,8 @@ def _read_items(
         found.append((item, row[len(listing.members) :]))
     items = [item for item, _ in found]
     listing.finish(request, items)
+    if items and "tenantId" in items[0] and (tenant_id := read_tenant(request.database)):
+        for item in items:
+            item["tenantId"] = tenant_id
     show_former_ids(request.database, listing.members, items)
     return found

@@ -1,0 +1,107 @@
+"""Tells a deployment's models from the files that are only kept, and reads both kinds back."""
+
+from __future__ import annotations
+
+import json
+from http import HTTPStatus
+from mimetypes import guess_type
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from flowplane_engine.core.records.attachment_rows import DEPLOYED_PREFIX
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
+from flowplane_engine.node.gateway.camunda7.commands import DeploymentContents, ReadDeployment, ReadModelFile
+from flowplane_engine.node.gateway.own_protocol import AttachmentLookup
+from flowplane_engine.node.rest.attachment_forms import ANY_TYPE
+from flowplane_engine.node.rest.attachments import describe_download, read_content
+from flowplane_engine.protocol.refusals import Refused
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.core.records.events import DeployedFile
+    from flowplane_engine.node.camunda7.request import Cluster
+    from flowplane_engine.node.server.http import HttpResponse
+
+# Camunda 7 runs these, so one that the engine cannot read must refuse its deployment.
+_MODEL_ENDINGS: Final = (".bpmn", ".bpmn20.xml", ".dmn", ".dmn11.xml", ".cmmn", ".cmmn10.xml", ".cmmn11.xml")
+_SKETCH: Final = ModelWarning(
+    "", WarningCode.NOT_EXECUTABLE, "The file is only stored, because no process in it is marked with isExecutable."
+)
+_UNNAMED_FORM: Final = ModelWarning(
+    "", WarningCode.INVALID_FORM, "The form has no id, so only a form key with its file's name finds it."
+)
+
+
+class SortedFiles(NamedTuple):
+    """Each list's items begin with a file's name."""
+
+    models: list[tuple[str, bytes]]
+    others: list[tuple[str, bytes]]
+    warnings: list[tuple[str, ModelWarning]]
+
+
+def sort_files(files: Iterable[tuple[str, bytes]]) -> SortedFiles:
+    """Parse files as far as it takes to tell whether they are to be run."""
+    result = SortedFiles([], [], [])
+    for name, content in files:
+        is_model, warning = _classify(name.strip().lower(), content)
+        if is_model:
+            result.models.append((name, content))
+        else:
+            result.others.append((name, content))
+        if warning:
+            result.warnings.append((name, warning))
+    return result
+
+
+def _classify(name: str, content: bytes) -> tuple[bool, ModelWarning | None]:
+    try:
+        if name.endswith(".form"):
+            form = json.loads(content)
+            if isinstance(form, dict) and "id" not in form:
+                return False, _UNNAMED_FORM
+            return True, None
+        root = document.parse_xml(content)
+    except (document.DocumentError, ValueError, RecursionError):
+        return name.endswith((".form", *_MODEL_ENDINGS)), None
+    if root.tag != f"{document.BPMN}definitions":
+        return document.has_decisions(root) or name.endswith(_MODEL_ENDINGS), None
+    processes = list(document.children(root, "process"))
+    marks = [document.flag(it, "isExecutable") for it in processes if document.attribute(it, "isExecutable")]
+    if any(marks) or (processes and not marks):
+        return True, None
+    return False, _SKETCH
+
+
+async def read_deployment(cluster: Cluster, key: int, *, of_version: bool = False) -> DeploymentContents:
+    """Return a deployment, or the latest one that holds a version. Raises `Refused`."""
+    cluster.check_release()
+    return msgspec.msgpack.decode(await cluster.run(key, ReadDeployment(of_version)), type=DeploymentContents)
+
+
+async def read_file(cluster: Cluster, file: DeployedFile) -> bytes:
+    """Return a file as it was deployed."""
+    if file.versions:
+        return await cluster.run(file.versions[0], ReadModelFile())
+    found = await cluster.handlers["FindAttachment"](AttachmentLookup(DEPLOYED_PREFIX + file.content_hash))
+    return await read_content(cluster.handlers, found.attachment)
+
+
+async def find_file(cluster: Cluster, version: int, name: str) -> DeployedFile:
+    """Return a file that was deployed together with a version. Raises `Refused`."""
+    for file in (await read_deployment(cluster, version, of_version=True)).files.values():
+        if file.name == name:
+            return file
+    raise Refused(f"The deployment of this definition has no file {name[:200]!r}.", HTTPStatus.NOT_FOUND)
+
+
+async def download_file(cluster: Cluster, file: DeployedFile) -> HttpResponse:
+    """Return a file with the type that its name suggests, unless a browser could run that."""
+    name = file.name.rpartition("/")[2]
+    media_type, compression = guess_type(f"/{name}")
+    if compression or not media_type:
+        media_type = ANY_TYPE
+    return describe_download(await read_file(cluster, file), name, media_type)
