@@ -307,6 +307,7 @@ ENGINE_PORTS = env.port_range("ENGINE_PORTS", "26500-26999")
 ENGINE_PRIVATE_NETWORKS = env.networks("ENGINE_PRIVATE_NETWORKS")
 ENGINE_LOG_SERVER_PROGRAM = env.program("ENGINE_LOG_SERVER_PROGRAM")
 ENGINE_MEMORY_MIB = env.optional_number("ENGINE_MEMORY_MB")
+ENGINE_DISK_SHARE_PERCENT = env.number("ENGINE_DISK_SHARE_PERCENT", 50)
 ENGINE_SLEEPER_PERCENT = env.number("ENGINE_SLEEPER_PERCENT", 5)
 # Each Kubernetes region has a kubeconfig and chart values, in files named after its slug. Without a kubeconfig folder,
 # Flowplane runs inside the only such region and uses its pod's service account.

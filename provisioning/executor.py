@@ -51,6 +51,7 @@ def _create_local_backend(region_slug: str) -> ClusterBackend:
             releases=settings.ENGINE_RELEASES,
             engine_user=settings.ENGINE_USER or None,
             sleeper_percent=settings.ENGINE_SLEEPER_PERCENT,
+            disk_share_percent=settings.ENGINE_DISK_SHARE_PERCENT,
             memory_budget_mib=settings.ENGINE_MEMORY_MIB,
             log_server_program=settings.ENGINE_LOG_SERVER_PROGRAM,
             private_networks=tuple(map(str, settings.ENGINE_PRIVATE_NETWORKS)),

@@ -7,10 +7,14 @@ import django.db.models.deletion
 from django.db import migrations, models
 
 BEFORE = import_module("provisioning.migrations.0064_bill_final_sizes").AFTER
-AFTER = BEFORE.replace("disk_mib::bigint", "greatest(disk_mib, cluster.expanded_disk_mib)::bigint")
+AFTER = BEFORE.replace(
+    "disk_mib::bigint * brokers",
+    "greatest(greatest(disk_mib, cluster.expanded_disk_mib)::bigint * brokers, cluster.uneven_disks_mib)",
+)
 TRIGGER = """
-CREATE TRIGGER cluster_expanded AFTER UPDATE OF expanded_disk_mib ON provisioning_cluster FOR EACH ROW
-WHEN (OLD.expanded_disk_mib <> NEW.expanded_disk_mib) EXECUTE FUNCTION provisioning_meter_changed()
+CREATE TRIGGER cluster_expanded AFTER UPDATE OF expanded_disk_mib, uneven_disks_mib ON provisioning_cluster FOR EACH ROW
+WHEN ((OLD.expanded_disk_mib, OLD.uneven_disks_mib) <> (NEW.expanded_disk_mib, NEW.uneven_disks_mib))
+EXECUTE FUNCTION provisioning_meter_changed()
 """
 
 
@@ -23,6 +27,11 @@ class Migration(migrations.Migration):
         migrations.AddField(
             model_name="cluster",
             name="expanded_disk_mib",
+            field=models.PositiveIntegerField(db_default=0, default=0, editable=False),
+        ),
+        migrations.AddField(
+            model_name="cluster",
+            name="uneven_disks_mib",
             field=models.PositiveIntegerField(db_default=0, default=0, editable=False),
         ),
         migrations.AddField(

@@ -206,6 +206,8 @@ class Cluster(OwnedByOrganization):
     )
     # Each node has at least this disk, whatever the size. An expansion raises it once the space has arrived.
     expanded_disk_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    # The sum of all nodes' disks while an expansion has reached only some of them, and otherwise 0. It is billed.
+    uneven_disks_mib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     # The ceilings of automatic growth. Without one, that resource does not grow.
     max_disk_gib = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     max_size = models.ForeignKey(

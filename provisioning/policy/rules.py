@@ -65,9 +65,9 @@ def expansion_refusal(release: str) -> UnsupportedChange | None:
 
 
 def expandable(situation: Situation) -> ControlPlaneError | None:
-    """Refuse to expand disks while another operation is creating, sizing or replacing them."""
-    placing = (OperationKind.CREATE, OperationKind.RESIZE, OperationKind.MOVE, OperationKind.RECOVER)
-    if situation.operation in placing or situation.rollout is not None:
+    """Refuse to expand disks that are being created or left. A resize or a rollout may be waiting for that space."""
+    is_leaving = situation.operation is OperationKind.MOVE and not situation.has_switched
+    if is_leaving or situation.operation in (OperationKind.CREATE, OperationKind.RECOVER):
         return OperationInProgress("The disk can be expanded once the cluster’s current operation has finished.")
     return expansion_refusal(situation.release)
 

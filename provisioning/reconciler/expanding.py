@@ -25,21 +25,20 @@ logger = logging.getLogger(__package__)
 _WAITING = Wait(StepKind.EXPAND_DISK)
 
 
-def advance(inputs: read.ReconcileInput, observed: ObservedCluster, _change: ReconcileResult) -> ReconcileResult:
+def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: ReconcileResult) -> ReconcileResult:
     """Advance the open expansion. A node that is down holds it up only if the cluster does not serve without it."""
     policy.enforce(maintenance_or_pause(inputs.situation))
     operation = next(it for it in inputs.side_operations if it.kind == OperationKind.EXPAND_DISK)
     disk_mib = operation.changes["disk_mib"][1]
     manifest = {**inputs.desired.manifest, "disk_mib": str(disk_mib)}
     desired = replace(inputs.desired, expanded_disk_mib=disk_mib, manifest=manifest)
-    awaited = requested_disks.list_awaited_nodes(inputs, observed)
+    awaited = requested_disks.list_awaited_nodes(inputs, observed, has_acted=change.executed)
     backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
     services.record_action()
     requested_disks.record_request(operation)
     try:
         waits_for = backend.expand_disks(desired, awaited, fencing_token=inputs.row.fencing_token)
     except (NoCapacity, ResizeFailed) as error:
-        requested_disks.forget_requests(inputs.row, from_mib=disk_mib)
         message = word_error(error.code, error.message)
         return ReconcileResult(observed, _WAITING, error_code=error.code, error_message=message, is_permanent=True)
     if waits_for := waits_for or observed.management_failure:

@@ -17,7 +17,7 @@ from billing.selectors.resource_costs import RunningCost, list_running_costs
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Size, SleepState
 from provisioning.models.clusters import DISK_MIB
-from provisioning.selectors.quota import ClusterQuota, cluster_quota, select_claimed_disk
+from provisioning.selectors.quota import ClusterQuota, cluster_quota, select_claimed_disks
 from provisioning.selectors.sleep import TEMPORARY_REASONS
 from tenants.actor import Actor
 
@@ -94,9 +94,9 @@ def cluster_costs(actor: Actor) -> dict[UUID, RunningCost]:
     """Return what each cluster costs, if there are prices. The number of queries does not depend on theirs."""
     rows = Cluster.objects.for_organization(actor.organization).counted().order_by("pk")
     footprints = [
-        Footprint(size, nodes * disk_mib, lifecycle == Lifecycle.RUNNING, resource_id=key)
-        for key, size, nodes, disk_mib, lifecycle in rows.values_list(
-            "pk", "size", "size__nodes", DISK_MIB, "lifecycle"
+        Footprint(size, max(nodes * disk_mib, uneven_mib), lifecycle == Lifecycle.RUNNING, resource_id=key)
+        for key, size, nodes, disk_mib, uneven_mib, lifecycle in rows.values_list(
+            "pk", "size", "size__nodes", DISK_MIB, "uneven_disks_mib", "lifecycle"
         )
     ]
     # All clusters share the allowances, so those outside the actor's limits count too.
@@ -132,14 +132,14 @@ def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:
     """Return each cluster's footprint. One that will resume without anybody's request counts as running."""
     states = SleepState.objects.for_organization(organization_id).filter(reason__in=TEMPORARY_REASONS)
     asleep = set(states.values_list("cluster", flat=True))
-    rows = Cluster.objects.for_organization(organization_id).counted().select_related("size")
+    rows = Cluster.objects.for_organization(organization_id).counted()
     return {
-        row.pk: footprint_of(
-            row.size,
+        row.pk: Footprint(
+            row.size_id,
             row.claimed_mib,  # type: ignore[attr-defined]
             is_running=row.lifecycle == Lifecycle.RUNNING or row.resumes_when_lifted or row.pk in asleep,
         )
-        for row in rows.annotate(claimed_mib=select_claimed_disk())
+        for row in rows.annotate(claimed_mib=select_claimed_disks())
     }
 
 
@@ -157,9 +157,9 @@ def _load_others(organization_id: UUID, cluster_id: UUID | None) -> list[Footpri
 
 
 def _load_footprints(clusters: QuerySet[Cluster]) -> list[Footprint]:
-    rows = clusters.annotate(claimed_mib=select_claimed_disk())
-    groups = rows.values_list("size", "size__nodes", "claimed_mib", "lifecycle").annotate(Count("pk"))
+    rows = clusters.annotate(claimed_mib=select_claimed_disks())
+    groups = rows.values_list("size", "claimed_mib", "lifecycle").annotate(Count("pk"))
     return [
-        Footprint(size, nodes * disk_mib, lifecycle == Lifecycle.RUNNING, count)
-        for size, nodes, disk_mib, lifecycle, count in groups.order_by()
+        Footprint(size, disks_mib, lifecycle == Lifecycle.RUNNING, count)
+        for size, disks_mib, lifecycle, count in groups.order_by()
     ]

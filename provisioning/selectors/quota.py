@@ -3,21 +3,27 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any
 from uuid import UUID
 
 from django.db.models import Count, F, OuterRef, PositiveIntegerField, Q, QuerySet, Subquery, Sum
 from django.db.models.fields.json import KT
-from django.db.models.functions import Cast, Greatest
+from django.db.models.functions import Cast, Greatest, Now
 
 from billing import entitlements
 from billing.entitlements import Capacity
 from billing.plans import PlanTerms
 from provisioning.domain.enums import OPEN_STATES, OperationKind
+from provisioning.errors import NoCapacity, ResizeFailed
 from provisioning.models import Cluster, Operation, Size
 from provisioning.models.clusters import DISK_MIB
 from tenants.actor import Actor
 from tenants.roles import Permission
+
+# An ended expansion keeps its room in the plan this long, or cancelling it would be a way around the plan's limit.
+LATE_DISK_HOLD = timedelta(minutes=30)
+_HAS_REACHED_REGION = Q(steps__attempts__gt=0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,27 +51,38 @@ class ClusterQuota:
         disk = size.sum_disks_mib(expanded_disk_mib)
         if replaced:
             memory -= replaced.size.total_memory_mib
-            disk -= replaced.size.sum_disks_mib(replaced.expanded_disk_mib)
+            disk -= max(replaced.size.sum_disks_mib(replaced.expanded_disk_mib), replaced.uneven_disks_mib)
         return [(self.memory, memory), (self.disk, disk)]
 
 
-def select_requested_disks(cluster: UUID | OuterRef) -> QuerySet[Operation, Any]:
-    """Select the MiB of the expansions that are open or have reached the region, largest first."""
-    is_requested = Q(state__in=OPEN_STATES) | Q(steps__attempts__gt=0)
-    expansions = Operation.objects.filter(is_requested, cluster=cluster, kind=OperationKind.EXPAND_DISK)
+def select_requested_disks(cluster: UUID) -> QuerySet[Operation, Any]:
+    """Select the MiB of the expansions that have reached the region, largest first. They may arrive at any time."""
+    return _select_expansions(cluster, _HAS_REACHED_REGION)
+
+
+def _select_expected_disks(cluster: UUID | OuterRef) -> QuerySet[Operation, Any]:
+    """Select the MiB of the expansions that hold room in the plan, largest first."""
+    is_refused = Q(error_code__in=(NoCapacity.code, ResizeFailed.code))
+    is_on_its_way = _HAS_REACHED_REGION & Q(finished_at__gt=Now() - LATE_DISK_HOLD) & ~is_refused
+    return _select_expansions(cluster, Q(state__in=OPEN_STATES) | is_on_its_way)
+
+
+def _select_expansions(cluster: UUID | OuterRef, condition: Q) -> QuerySet[Operation, Any]:
+    expansions = Operation.objects.filter(condition, cluster=cluster, kind=OperationKind.EXPAND_DISK)
     sized = expansions.annotate(mib=Cast(KT("changes__disk_mib__1"), PositiveIntegerField()))
     return sized.order_by("-mib").values_list("mib", flat=True)
 
 
 def read_requested_mib(row: Cluster) -> int:
-    """Return the expanded disk that a cluster has or may still get, or 0."""
-    sizes: list[int] = [row.expanded_disk_mib, *select_requested_disks(row.pk)[:1]]
+    """Return the expanded disk that a cluster has or is about to get, or 0."""
+    sizes: list[int] = [row.expanded_disk_mib, *_select_expected_disks(row.pk)[:1]]
     return max(sizes)
 
 
-def select_claimed_disk() -> Greatest:
-    """Select a cluster's disk for each node, or what it may still get. Two requests must not share one room."""
-    return Greatest(DISK_MIB, Subquery(select_requested_disks(OuterRef("pk"))[:1]))
+def select_claimed_disks() -> Greatest:
+    """Select the sum of the disks that a cluster has or is about to get. Two requests must not share one room."""
+    each_mib = Greatest(DISK_MIB, Subquery(_select_expected_disks(OuterRef("pk"))[:1]))
+    return Greatest(F("size__nodes") * each_mib, "uneven_disks_mib", output_field=PositiveIntegerField())
 
 
 def cluster_quota(actor: Actor) -> ClusterQuota:
@@ -80,7 +97,7 @@ def measure_quota(organization_id: UUID, plan: PlanTerms) -> ClusterQuota:
     used = clusters.aggregate(
         count=Count("pk"),
         memory=Sum(F("size__nodes") * F("size__memory_mib"), default=0),
-        disk=Sum(F("size__nodes") * select_claimed_disk(), default=0),
+        disk=Sum(select_claimed_disks(), default=0),
     )
     memory = Capacity("memory", used["memory"], plan.max_memory_mib)
     return ClusterQuota(used["count"], plan.max_clusters, memory, Capacity("disk", used["disk"], plan.max_disk_mib))

@@ -38,11 +38,11 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     has_caught_up = _has_caught_up(inputs, result)
     if inputs.open_operation_id is None and not (result.finishes_deletion or result.side_results or has_caught_up):
         write_observed(inputs, result)
-        requested_disks.adopt_late_disk(inputs, result.observed)
+        requested_disks.adopt_late_disks(inputs, result)
         return
     with transaction.atomic():
         write_observed(inputs, result)
-        requested_disks.adopt_late_disk(inputs, result.observed)
+        requested_disks.adopt_late_disks(inputs, result)
         for side_operation, side_result in result.side_results.items():
             _write_side_operation(side_operation, inputs, side_result)
         if inputs.desired_by_change.backup is not None:
@@ -109,8 +109,7 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
     if declaration_of(operation.kind).reads_backup and row.data_source_id is not None:
         backup_damage.record_restored(row.data_source_id)
-    if declaration_of(operation.kind).changes_region:
-        requested_disks.forget_requests(row)
+    requested_disks.forget_requests(row, operation)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
     if operation.kind == OperationKind.CREATE and is_measured:

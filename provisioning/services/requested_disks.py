@@ -8,12 +8,15 @@ from __future__ import annotations
 from django.db import transaction
 from django.db.models.functions import Now
 
-from provisioning.domain.enums import OPEN_STATES, StepKind
+from provisioning.domain.enums import OPEN_STATES, OperationKind, StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation, OperationStep
+from provisioning.policy.kinds import declaration_of
+from provisioning.policy.ranks import is_leaving_region
 from provisioning.selectors import ReconcileInput
 from provisioning.selectors.quota import select_requested_disks
+from provisioning.services.outcomes import ReconcileResult
 
 
 @transaction.atomic
@@ -28,30 +31,49 @@ def record_request(operation: Operation) -> None:
     operation.steps.filter(attempts=0).update(attempts=1)
 
 
-def forget_requests(row: Cluster, *, from_mib: int = 0) -> None:
-    """Free the plan's room of disks that will not arrive."""
+def forget_requests(row: Cluster, change: Operation) -> None:
+    """Forget the requests that a successful change has made void, by new volumes or by a larger size."""
     steps = OperationStep.objects.filter(operation__cluster=row, kind=StepKind.EXPAND_DISK)
-    steps.filter(operation__changes__disk_mib__1__gte=from_mib).update(attempts=0)
+    if declaration_of(change.kind).changes_region:
+        steps.filter(operation__created_at__lte=change.created_at).update(attempts=0)
+    elif change.kind == OperationKind.RESIZE:
+        steps.filter(operation__changes__disk_mib__1__lte=row.size.disk_mib).update(attempts=0)
 
 
-def list_awaited_nodes(inputs: ReconcileInput, observed: ObservedCluster) -> list[int]:
-    """Return the nodes that must have a disk before it is billed: all but those that the cluster serves without."""
+def list_awaited_nodes(inputs: ReconcileInput, observed: ObservedCluster, *, has_acted: bool) -> list[int]:
+    """Return the nodes that must have a disk before the cluster gets it.
+
+    Left out are those that the cluster serves without, and those that a resize has yet to add. An action since the
+    observation may have added them, with the earlier disk.
+    """
     health = inputs.assess(observed)
     absent = [node_id for node_id in health.down_nodes if health.serves and not observed.node(node_id).responds]
-    return [node_id for node_id in inputs.desired.node_ids if node_id not in absent]
+    awaited = [node_id for node_id in inputs.desired.node_ids if node_id not in absent]
+    existing = [node_id for node_id in awaited if observed.node(node_id).running or observed.node(node_id).disk_mib]
+    return existing if existing and not has_acted else awaited
 
 
-def adopt_late_disk(inputs: ReconcileInput, observed: ObservedCluster | None) -> None:
-    """Give a cluster the disk of an ended expansion once it has arrived. An open change may still replace volumes."""
-    if observed is None or inputs.open_operation_id is not None:
+def adopt_late_disks(inputs: ReconcileInput, result: ReconcileResult) -> None:
+    """Bill each volume that has grown, and give the cluster an ended expansion's disk once its nodes have it."""
+    row, observed = inputs.row, result.observed
+    if observed is None or not observed.nodes or is_leaving_region(inputs.situation):
         return
-    row = inputs.row
-    arrived_mib = min((observed.node(it).disk_mib for it in list_awaited_nodes(inputs, observed)), default=0)
-    if arrived_mib <= row.disk_mib:
+    if not row.uneven_disks_mib and all(node.disk_mib <= row.disk_mib for node in observed.nodes):
         return
-    ended = select_requested_disks(row.pk).exclude(state__in=OPEN_STATES)
-    if disk_mib := next((mib for mib in ended if row.disk_mib < mib <= arrived_mib), 0):
-        record_arrival(row, disk_mib)
+    requested = [mib for mib in select_requested_disks(row.pk) if mib > row.disk_mib]
+    disks = {it: _choose_billed_mib(row, observed.node(it).disk_mib, requested) for it in inputs.desired.node_ids}
+    uneven_mib = sum(disks.values()) if max(disks.values()) > row.disk_mib else 0
+    if uneven_mib != row.uneven_disks_mib:
+        Cluster.objects.filter(pk=row.pk, fencing_token=row.fencing_token).update(uneven_disks_mib=uneven_mib)
+    awaited = list_awaited_nodes(inputs, observed, has_acted=result.executed)
+    arrived_mib = min((disks[node_id] for node_id in awaited), default=0)
+    if arrived_mib > row.disk_mib and all(it.kind != OperationKind.EXPAND_DISK for it in inputs.side_operations):
+        record_arrival(row, arrived_mib)
+
+
+def _choose_billed_mib(row: Cluster, capacity_mib: int, requested: list[int]) -> int:
+    """A region may give a volume more than the team has asked for, which is free."""
+    return max((mib for mib in requested if mib <= capacity_mib), default=min(capacity_mib, row.disk_mib))
 
 
 def record_arrival(row: Cluster, disk_mib: int) -> None:

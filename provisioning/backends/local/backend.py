@@ -149,7 +149,7 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             with exclusive_lock(self._settings.capacity_lock):
-                capacity.expand_disks(desired, cluster, self._region)
+                capacity.expand_disks(desired, cluster, self._region, self._settings)
             write_manifest(desired, cluster)
         return ""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -16,9 +16,10 @@ from provisioning.backends.local.layout import NODE_PREFIX, RESERVATION, Cluster
 from provisioning.backends.local.memory import read_available_mib
 from provisioning.backends.local.ports import ClusterPorts, complete_ports, read_ports, require_free
 from provisioning.backends.local.process import BYTES_PER_MIB, ProcessId
-from provisioning.backends.local.record import EngineRecord, find_running
+from provisioning.backends.local.record import EngineRecord, find_running, read_manifest
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.sleep import find_phase, may_sleep
+from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, RegionUnreachable
@@ -53,6 +54,8 @@ def check_capacity(
         has_disk = {*starting} <= {*cluster.nodes()} and desired.disk_mib <= _disk_per_node(cluster.ports)
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region, is_restart=has_disk and desired.requires_data)
+        if desired.disk_mib > _disk_per_node(cluster.ports) or (desired.is_resizing and not has_disk):
+            _require_disk_share(desired, cluster, region, settings)
     ports = complete_ports(read_ports(cluster.ports), desired, settings)
     if any(find_running(node) for node in cluster.nodes()):
         # The running nodes listen on the shared client port and on their own ports.
@@ -90,22 +93,26 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
     nodes = {*cluster.nodes(), *map(cluster.node, desired.node_ids)}
     if desired.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
         _require_disk(desired, nodes, region)
+        _require_disk_share(desired, cluster, region, settings)
     _reserve_ports(desired, cluster, settings)
     held = {"memory_mib": max(needed_mib, own_mib), "disk_mib": max(desired.disk_mib, own_disk_mib)}
     write_json(cluster.reservation, held | {"nodes": desired.size.nodes})
 
 
-def expand_disks(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder) -> None:
+def expand_disks(
+    desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings
+) -> None:
     """Raise the disk that is reserved for each of a cluster's nodes. Needs the capacity lock.
 
     Raises:
-        NoCapacity: the machine lacks that space.
+        NoCapacity: the machine lacks that space, or it exceeds the organization's share.
     """
     reserved = read_json(cluster.ports)
     if not reserved:
         raise RegionUnreachable("The file with this cluster's ports is missing.", internal=str(cluster.ports))
     if desired.disk_mib > int(reserved.get("disk_mib", 0)):
         _require_disk(desired, map(cluster.node, desired.node_ids), region)
+        _require_disk_share(desired, cluster, region, settings)
         write_json(cluster.ports, reserved | {"disk_mib": desired.disk_mib}, is_durable=True)
 
 
@@ -207,7 +214,7 @@ def _require_disk(
     unused_mib = sum(_unused_mib(desired.disk_mib, node.data) for node in nodes)
     needed_mib = unused_mib + DISK_WATERMARK_MIB
     # Another team's large and empty disk must not keep a node down.
-    reserved_mib = 0 if is_restart else sum(_disk_reservations(region, exclude=desired.cluster_id))
+    reserved_mib = 0 if is_restart else sum(mib for _, mib in _disk_reservations(region, exclude=desired.cluster_id))
     free_mib = shutil.disk_usage(region.engines).free // BYTES_PER_MIB
     if free_mib < needed_mib + reserved_mib:
         raise NoCapacity(
@@ -221,8 +228,38 @@ def _require_disk(
         )
 
 
-def _disk_reservations(region: RegionFolder, *, exclude: UUID) -> Iterator[int]:
-    """Yield the reserved but unused disk MiB of every other cluster's nodes, running or not."""
+def _require_disk_share(
+    desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings
+) -> None:
+    """Keep one organization's expanded disks from reserving all that is left. A size's own disk is always admitted."""
+    if not _is_expanded(desired.manifest) or desired.disk_mib == desired.size.disk_mib:
+        return
+    manifests = {other.path: read_manifest(other) for other in region.clusters()}
+    needed_mib = sum(_unused_mib(desired.disk_mib, cluster.node(node_id).data) for node_id in desired.node_ids)
+    left_mib = shutil.disk_usage(region.engines).free // BYTES_PER_MIB - DISK_WATERMARK_MIB
+    for folder, mib in _disk_reservations(region, exclude=desired.cluster_id):
+        manifest = manifests.get(folder, {})
+        if _is_expanded(manifest) and manifest.get("organization") == desired.manifest["organization"]:
+            needed_mib += mib
+        else:
+            left_mib -= mib
+    share_mib = max(0, left_mib) * settings.disk_share_percent // 100
+    if needed_mib > share_mib:
+        message = with_note(
+            "This exceeds your organization’s share of the region’s disk. Choose a smaller disk, or ask an operator.",
+            f"Its expanded disks would reserve {needed_mib} MiB, and its share is {share_mib} MiB. Enlarge the "
+            "region's disk, or raise FLOWPLANE_ENGINE_DISK_SHARE_PERCENT.",
+        )
+        raise NoCapacity(message, resource="disk")
+
+
+def _is_expanded(manifest: Mapping[str, str]) -> bool:
+    """A restore test's brief copy does not count, or a cluster that uses its share could never be tested."""
+    return "disk_mib" in manifest and not manifest.get("drill")
+
+
+def _disk_reservations(region: RegionFolder, *, exclude: UUID) -> Iterator[tuple[Path, int]]:
+    """Yield every other cluster's folder, with the reserved but unused disk MiB of its nodes, running or not."""
     own_paths = {folder.path for folder in region.folders(exclude)}
     for path in region.state_files("ports.json"):
         # One damaged file must not block the other clusters.
@@ -230,8 +267,8 @@ def _disk_reservations(region: RegionFolder, *, exclude: UUID) -> Iterator[int]:
             if own_paths.isdisjoint(path.parents) and not _is_stopped_former_engine(path.with_name("engine.json")):
                 disk_mib = _disk_per_node(path)
                 folders = (path.parent, *path.parent.glob(f"{NODE_PREFIX}*"))
-                yield from (_unused_mib(disk_mib, folder / "data") for folder in folders)
-                yield disk_mib * max(0, _reserved(path.parent, "nodes") - len(folders))
+                unused_mib = sum(_unused_mib(disk_mib, folder / "data") for folder in folders)
+                yield path.parent, unused_mib + disk_mib * max(0, _reserved(path.parent, "nodes") - len(folders))
 
 
 def _is_stopped_former_engine(path: Path) -> bool:

@@ -27,6 +27,7 @@ class LocalSettings:
         private_networks: those that webhooks, exports, sources and connectors may reach besides public ones.
             Connectors let tenants read the responses.
         proxy: for their connections.
+        disk_share_percent: how much of the unreserved disk one organization's expanded disks may reserve.
         log_server_program: the operator's own nats-server. If empty, each release runs the one that it came with.
         address: the host name at which clients reach the engines.
         store: the backup store, or None if the region has none.
@@ -44,6 +45,7 @@ class LocalSettings:
     sleeper_percent: int = 5
     private_networks: tuple[str, ...] = ()
     proxy: Proxy = field(default_factory=Proxy)
+    disk_share_percent: int = 50
     log_server_program: str = ""
     address: str = "localhost"
     store: BackupStore | None = None

@@ -161,7 +161,8 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
     quota = measure_quota(row.organization_id, entitlements.plan_of(row.organization_id)).disk
     if quota.limit_mib is not None:
         # A smaller step is better than none.
-        fitting_mib = max(row.disk_mib, read_requested_mib(row)) + (quota.limit_mib - quota.used_mib) // row.size.nodes
+        own_mib = max(row.size.sum_disks_mib(read_requested_mib(row)), row.uneven_disks_mib)
+        fitting_mib = (own_mib + quota.limit_mib - quota.used_mib) // row.size.nodes
         disk_gib = min(disk_gib, fitting_mib // MIB_PER_GIB)
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.PLAN

@@ -43,10 +43,21 @@ def check_retry(actor: Actor, operation: Operation) -> None:
 def _validate(actor: Actor, row: Cluster, disk_gib: int) -> ValidatedChange:
     disk_mib = clean_disk(row, disk_gib, field="disk_gib")
     if disk_mib == row.disk_mib:
+        _require_arrival(row)
         return ValidatedChange(OperationKind.UPDATE, {}, {}, steps=())
-    if row.previous_size_id is not None or not row.requires_data:
-        raise OperationInProgress("The disk can be expanded once the cluster has run with its current size.")
+    if not row.was_healthy or row.is_recovering:
+        raise OperationInProgress("The disk can be expanded once the cluster has run in its region.")
     limits.require_capacity_to_resize(row, row.size, disk_mib)
+    if row.previous_size is not None and row.previous_size.nodes > row.size.nodes:
+        # A rollback ignores the plan, and would give this disk to more nodes.
+        limits.require_capacity_to_resize(row, row.previous_size, disk_mib)
     changes = {"disk_mib": [row.disk_mib, disk_mib]}
     spending.check_change(actor, row, OperationKind.EXPAND_DISK, {}, changes)
     return ValidatedChange(OperationKind.EXPAND_DISK, {}, changes, (StepKind.EXPAND_DISK,))
+
+
+def _require_arrival(row: Cluster) -> None:
+    """Refuse to report success for a disk that only an unfinished resize promises."""
+    earlier = row.size_until_disk or row.previous_size
+    if earlier is not None and max(earlier.disk_mib, row.expanded_disk_mib) < row.disk_mib:
+        raise OperationInProgress("An unfinished resize brings this disk. Wait for it, or choose a larger one.")

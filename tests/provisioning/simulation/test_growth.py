@@ -2,9 +2,11 @@
 
 import pytest
 
+from billing.errors import LimitReached
 from billing.models import LimitException, UsageSpan
 from provisioning import services
 from provisioning.domain.catalogue import SIZES
+from provisioning.errors import OperationInProgress
 from provisioning.models import Cluster, Size
 from provisioning.monitoring import readings
 from provisioning.selectors.quota import cluster_quota
@@ -180,13 +182,114 @@ def test_a_repeated_expansion_needs_its_room_only_once(world):
     assert read_billed_mib(world) == 2048
 
 
-def test_a_refusal_frees_the_room_of_an_ended_expansion(world):
-    cancel(world, start_slow_expansion(world))
+def test_a_refused_expansion_holds_no_room(world):
+    judge = start(world)
     world.region.refuses_expansions = True
 
-    world.finish(Judge(world).send("expand_disk"))
+    world.finish(judge.send("expand_disk"))
 
     assert read_counted_mib(world) == 1024
+
+
+@pytest.mark.parametrize("end", [cancel, miss_deadline])
+def test_a_disk_that_does_not_arrive_frees_its_room_and_is_billed_if_it_comes_after_all(world, end):
+    end(world, start_slow_expansion(world))
+    world.run(31 * 60)
+    assert read_counted_mib(world) == 1024
+
+    world.engine.nodes[0].disk_mib = 2048
+    world.run(900)
+
+    assert (read_counted_mib(world), read_billed_mib(world)) == (2048, 2048)
+
+
+def grow_one_of_three(world, *, is_refused=False):
+    judge = start(world, "resilient")
+    LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=3 * 2048)
+    world.region.can_grow_disks = False
+    world.region.refuses_expansions = is_refused
+    assert world.finish(judge.send("expand_disk")).state == "failed"
+    world.engine.nodes[1].disk_mib = 3000
+    world.run(31 * 60)
+    return judge
+
+
+@pytest.mark.parametrize("is_refused", [False, True])
+def test_the_one_volume_that_has_grown_is_billed_and_counted(world, is_refused):
+    grow_one_of_three(world, is_refused=is_refused)
+
+    assert (world.row.disk_mib, read_counted_mib(world), read_billed_mib(world)) == (1024, 4096, 4096)
+
+
+@pytest.mark.parametrize(("name", "each_mib"), [("expand_disk", 2048), ("move", 1024)])
+def test_the_bill_follows_when_the_volumes_are_even_again(world, name, each_mib):
+    judge = grow_one_of_three(world)
+    world.region.can_grow_disks = True
+
+    world.finish(judge.send(name))
+    world.run(900)
+
+    assert (read_counted_mib(world), read_billed_mib(world)) == (3 * each_mib, 3 * each_mib)
+
+
+def test_a_refused_disk_is_not_billed_for_the_volume_that_a_larger_size_has_left(world):
+    judge = start(world)
+    world.region.refuses_expansions = True
+    world.finish(judge.send("expand_disk"))
+
+    for size in ("small-plus", "micro"):
+        world.finish(services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size=size))
+    world.run(900)
+
+    assert read_billed_mib(world) == 1024
+
+
+@pytest.mark.parametrize("name", ["resize", "reshape", "upgrade"])
+def test_an_expansion_cures_a_full_disk_beside_a_stuck_change(world, name):
+    judge = start_cluster(world, "three")
+    change = judge.send(name)
+    world.run(600, until=lambda: any(node.starts > 1 for node in world.engine.nodes.values()))
+    waiting = next(node_id for node_id, node in world.engine.nodes.items() if node.starts == 1)
+    faults.cause(world, NodeFault.LOST_MACHINE, waiting)
+    world.engine.needed_disk_mib = 1500
+    world.run(60)
+    assert change.pk in world.list_open_operations()
+
+    expansion = world.finish(judge.send("expand_disk"))
+
+    assert expansion.state == "succeeded"
+    assert not world.engine.is_short
+    assert world.row.operations.get(pk=change.pk).state != "cancelled"
+
+
+@pytest.mark.parametrize("seconds", [0, 3])
+@pytest.mark.parametrize("name", ["reshape", "upgrade", "restore_backup"])
+def test_a_change_and_an_expansion_beside_it_both_succeed(world, name, seconds):
+    judge = start_cluster(world, "one")
+    change = judge.send(name)
+    world.run(seconds)
+
+    expansion = judge.send("expand_disk")
+
+    assert [world.finish(it).state for it in (expansion, change)] == ["succeeded"] * 2
+    assert {(node.disk_mib, node.history_limit_mib) for node in world.engine.nodes.values()} == {(2048, 512)}
+
+
+def test_a_disk_that_a_resize_only_promises_is_no_success(world):
+    start(world)
+    services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="small-plus")
+
+    with pytest.raises(OperationInProgress):
+        services.expand_disk(actor=world.actor, cluster_id=world.cluster_id, disk_gib=2)
+
+
+def test_an_expansion_must_fit_the_nodes_that_a_rollback_would_bring_back(world):
+    judge = start_cluster(world, "five")
+    LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=4 * 2048)
+    judge.send("reshape")
+
+    with pytest.raises(LimitReached):
+        services.expand_disk(actor=world.actor, cluster_id=world.cluster_id, disk_gib=2)
 
 
 def test_a_move_frees_the_room_of_an_ended_expansion(world):

@@ -217,6 +217,19 @@ def test_a_disk_is_expanded_without_a_restart(customer, cluster, namespace):
     assert pod_uid(namespace) == before
 
 
+def test_a_disk_is_expanded_beside_a_resize_that_waits(customer, cluster, namespace):
+    change = resize(customer, cluster)
+    await_message(cluster)
+
+    expansion = customer.request_change(services.expand_disk, cluster, disk_gib=4)
+    next(it for it in reconciliations(cluster) if any("8,704" in side.waits_for for side in it.side_results.values()))
+    report(namespace, capacity={"storage": "8704Mi"})
+    customer.run(cluster)
+
+    assert [customer.view(it).state for it in (change, expansion)] == ["succeeded"] * 2
+    assert (cluster.size_id, cluster.disk_mib) == ("small-plus", 4096)
+
+
 @without_expansion
 def test_a_class_without_expansion_fails_an_expansion(customer, cluster):
     operation = customer.request_change(services.expand_disk, cluster, disk_gib=2)

@@ -111,3 +111,61 @@ def test_a_single_node_holds_the_disk_and_ports_of_its_replicas_and_stops_before
     harness.start(grown)
     observed = harness.backend.observe(grown)
     assert ([node.running for node in observed.nodes], observed.endpoint) == ([True] * 3, address)
+
+
+@pytest.fixture
+def disk(monkeypatch):
+    """A disk with 10,000 MiB beyond what always stays free."""
+    usage = SimpleNamespace(free=10_512 * 2**20)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    return usage
+
+
+def with_disk(desired, disk_mib, **manifest):
+    manifest = {"organization": "acorn", "disk_mib": str(disk_mib), **manifest}
+    return replace(desired, expanded_disk_mib=disk_mib, manifest=manifest, size=replace(SMALL, memory_mib=256))
+
+
+def expand(harness, desired, **settings):
+    return harness.with_settings(**settings).expand_disks(desired, [0], fencing_token=harness.next_token())
+
+
+def test_an_expansion_gets_at_most_half_of_what_is_left(harness, cluster, disk):
+    with pytest.raises(NoCapacity, match="share"):
+        expand(harness, with_disk(cluster, 5100))
+
+
+def test_an_operator_can_give_an_organization_the_whole_disk(harness, cluster, disk):
+    assert expand(harness, with_disk(cluster, 10_000), disk_share_percent=100) == ""
+
+
+def test_an_organizations_clusters_have_one_share(harness, cluster, disk):
+    expand(harness, with_disk(cluster, 5000))
+
+    with pytest.raises(NoCapacity, match="share"):
+        harness.start(with_disk(harness.desired(), 2000))
+
+
+def test_more_nodes_do_not_multiply_the_share(harness, cluster, disk):
+    expanded = with_disk(cluster, 3000)
+    expand(harness, expanded)
+
+    with pytest.raises(NoCapacity, match="share"):
+        reserve_and_stop(harness, replace(expanded, size=replace(expanded.size, nodes=3, replication_factor=3)))
+
+
+@pytest.mark.parametrize("manifest", [{"organization": "birch"}, {"drill": "yes"}])
+def test_a_used_share_leaves_room_for_a_neighbour_and_a_restore_test(harness, cluster, disk, manifest):
+    expand(harness, with_disk(cluster, 5000))
+
+    assert harness.start(with_disk(harness.desired(), 2000, **manifest)).is_running()
+
+
+def test_a_cluster_starts_again_although_its_share_has_shrunk(harness, cluster, disk):
+    expanded = with_disk(cluster, 5000)
+    expand(harness, expanded)
+    disk.free = 6000 * 2**20
+
+    kill_node(harness.node(cluster))
+
+    assert harness.start(expanded).is_running()
