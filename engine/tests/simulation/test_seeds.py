@@ -21,7 +21,7 @@ def test_a_seed_repeats_every_record_at_the_same_time():
 @pytest.mark.parametrize(
     ("defect", "kind", "violation"),
     [
-        ("waits.turns.Turns._find_unheard", "gateway", "took another path"),
+        ("waits.unheard.Unheard.find", "gateway", "took another path"),
         ("limits.share_division._count_reserves", "wait", "jobs waiting"),
         ("waits.late_jobs._limits", "rested", "no worker had time"),
     ],

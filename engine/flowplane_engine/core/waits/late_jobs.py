@@ -12,7 +12,13 @@ from flowplane_engine.core.flow.moments import is_relative
 from flowplane_engine.core.records.events import Moment
 from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.core.waits.pauses import find_firing_time
-from flowplane_engine.core.waits.rivals import competes_with_end, list_neighbours, surrounds
+from flowplane_engine.core.waits.rivals import (
+    competes_with_end,
+    is_disruptive,
+    list_neighbours,
+    list_rivals_of_end,
+    surrounds,
+)
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.events import Delay
@@ -66,6 +72,15 @@ def find_timer_time(state: State, timer: Timer) -> int:
         return time
     moment = find_work_moment(state, timer.owner, time)
     return time if moment is None else moment.time
+
+
+def find_passed_deadline(state: State, instance: ElementInstance) -> int:
+    """Return the time from which events are too late for late work. Any other work gives 0."""
+    if _find_delay(state, instance) is None:
+        return 0
+    timers = (rival for rival in list_rivals_of_end(instance) if isinstance(rival, Timer))
+    deadlines = (find_firing_time(state, it) for it in timers if it.element.is_interrupting or is_disruptive(it))
+    return min(filter(None, deadlines), default=state.now)
 
 
 def _find_delay(state: State, instance: ElementInstance) -> Delay | None:

@@ -29,8 +29,13 @@ from flowplane_engine.core.tables.instances import MessageSubscription, Postpone
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
-from flowplane_engine.core.waits.late_jobs import find_extension, find_timer_time, find_work_moment
-from flowplane_engine.core.waits.lending import Lending, find_topic, may_reach
+from flowplane_engine.core.waits.late_jobs import (
+    find_extension,
+    find_passed_deadline,
+    find_timer_time,
+    find_work_moment,
+)
+from flowplane_engine.core.waits.lending import Lending
 from flowplane_engine.core.waits.pauses import find_firing_time
 from flowplane_engine.core.waits.progress import Progress
 from flowplane_engine.core.waits.rivals import (
@@ -42,18 +47,15 @@ from flowplane_engine.core.waits.rivals import (
     list_rivals_of_end,
     shares_key,
 )
+from flowplane_engine.core.waits.unheard import RETRY, Unheard
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import TellProgress
     from flowplane_engine.core.tables.instances import ElementInstance, Wait
 
 _RETRY_MS: Final = 1000
 _CATCH_UP_MS: Final = 60_000
-# A hold waits for a rival's key, for a partition's number, or for this, which stands for the next retry.
-_RETRY: Final = 0
 
 
 class Turns:
@@ -75,6 +77,7 @@ class Turns:
         """Forget what was known, and check every hold again."""
         self.progress = Progress(self._tokens)
         self.lending = Lending(self._tokens)
+        self._unheard = Unheard(self._tokens, self.progress, self.lending)
         self.steps = DelayedSteps(self._tokens)
         self.woken: OrderedDict[int, None] = OrderedDict()
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
@@ -200,16 +203,17 @@ class Turns:
         moment = find_work_moment(self._state, instance, self._state.now) if instance.rare_fields else None
         return 0 if moment is None else moment.worked_since
 
-    def _keep_message_order(self, wait: Rival, turn: Turn) -> Turn:
-        """A reply to late work gets an earlier turn, but must not overtake an older message with its key."""
-        if wait.owner.work_delay is None:
-            return turn
-        message_key = turn[-1]
-        for rival in list_rivals(wait):
-            other = self._find_next_turn(rival, wait) if shares_key(wait, rival) else None
-            if other is not None and other[-1] < message_key:
-                turn = max(turn, (*other[:-1], message_key))
-        return turn
+    def _keep_message_order(self, receiver: Receiver, message_key: int, time: int) -> int:
+        """A reply to late work gets an earlier time, but overtakes no message with its key that was in time too."""
+        deadline = find_passed_deadline(self._state, receiver.owner)
+        if time >= deadline:
+            return time
+        for rival in list_rivals(receiver):
+            turn = self._find_next_turn(rival, receiver) if shares_key(receiver, rival) else None
+            if turn is not None and turn[0] < deadline:
+                is_older = message_key < turn[-1]
+                time = min(time, turn[0]) if is_older else max(time, turn[0])
+        return time
 
     # The ends of elements ---------------------------------------------------------------------------------------------
 
@@ -266,7 +270,7 @@ class Turns:
                 self._release(last.key)
         elif last.owner.root.key not in state.stopped:
             # That timer may get a later time instead of firing.
-            self._blocked[_RETRY][step.key] = None
+            self._blocked[RETRY][step.key] = None
         return False
 
     def _find_time(self, rival: Rival) -> int:
@@ -344,7 +348,7 @@ class Turns:
         is_oldest = isinstance(content, DeliverMessage) and content.subscription_key == receiver.key
         if isinstance(content, DeliverMessage) and self._is_surely_first(content, arrival.time):
             return False
-        turn = self._keep_message_order(receiver, find_turn(arrival))
+        turn = find_turn(arrival)
         return self._block(receiver, self._list_blockers(receiver, turn, is_own_rival=not is_oldest))
 
     def _is_surely_first(self, delivery: DeliverMessage, time: int) -> bool:
@@ -376,6 +380,8 @@ class Turns:
         time = self._find_event_time(receiver.owner, sent_at)
         if time < sent_at and (hold := self._state.holds.get(receiver.key)):
             time = max(time, hold.arrivals[-1].time)
+        if receiver.owner.rare_fields and isinstance(content, DeliverMessage):
+            time = self._keep_message_order(receiver, content.message_key, time)
         return Arrival(max(time, receiver.opened_at), time <= receiver.opened_at, content)
 
     # What comes first -------------------------------------------------------------------------------------------------
@@ -389,7 +395,7 @@ class Turns:
             is_catching_up = self.steps.is_catching_up(wait.owner.root.key, turn[0])
             # An endless loop must not hold the timer that ends it.
             if is_catching_up and self._catching_up_since.setdefault(wait.key, now) > now - _CATCH_UP_MS:
-                return [_RETRY]
+                return [RETRY]
         rivals = list_rivals(wait)
         if is_own_rival:
             rivals.append(wait)
@@ -400,7 +406,7 @@ class Turns:
         if has_steps:
             blockers = blockers or self._find_earlier_step(wait, turn[0])
         if not self._is_released(wait) and not (has_steps and _is_last_reminder(wait)):
-            blockers = blockers or self._find_unheard(wait, turn[0], rivals, max(turn[0], published_until))
+            blockers = blockers or self._unheard.find(wait, turn[0], rivals, max(turn[0], published_until))
         return blockers
 
     def _block(self, wait: Rival, blockers: list[int]) -> bool:
@@ -426,8 +432,6 @@ class Turns:
         earlier = []
         for rival in rivals:
             its_turn = self._find_next_turn(rival, wait)
-            if its_turn is not None:
-                its_turn = self._keep_message_order(rival, its_turn)
             if its_turn is not None and its_turn < turn:
                 earlier.append((its_turn, rival.key))
         if not earlier:
@@ -437,11 +441,11 @@ class Turns:
             # That rival goes first, but must not bring the wait for a partition back.
             hold = self._state.holds.get(key)
             if hold is None:
-                return [key, _RETRY]
+                return [key, RETRY]
             if not hold.is_released:
                 self._release(key)
         # The turn of late work can change without an event of its own.
-        return [key] if self._state.waits[key].owner.work_delay is None else [key, _RETRY]
+        return [key] if self._state.waits[key].owner.work_delay is None else [key, RETRY]
 
     def _find_next_turn(self, rival: Rival, wait: Rival) -> Turn | None:
         state = self._state
@@ -475,60 +479,6 @@ class Turns:
         moments = self._tokens.moments
         return moments.catches_up(timer.owner, timer.due) or timer.is_held or moments.is_late(timer.due)
 
-    def _find_unheard(self, wait: Rival, time: int, rivals: list[Rival], published_until: int) -> list[int]:
-        """Ask the partitions that may still have something earlier for a rival, and return what to wait for."""
-        state = self._state
-        if not rivals or not state.outboxes or not self._tokens.can_use_format(OUTAGES_FORMAT):
-            return []
-        progress = self.progress
-        is_timer = isinstance(wait, Timer)
-        # After an outage, the partitions deliver one by one. A short wait for the others restores the order.
-        needs_time = is_timer or self._tokens.moments.is_late(time)
-        blockers = []
-        for rival in rivals:
-            is_same_key = shares_key(wait, rival) or (rival is wait and isinstance(wait, MessageSubscription))
-            if isinstance(rival, Timer) or not (needs_time or is_same_key):
-                continue
-            is_patient = is_timer or is_same_key
-            for partition in self._list_sources(rival):
-                peer = progress.peers[partition]
-                is_unserved = isinstance(rival, MessageSubscription) and rival.key > peer.served_key
-                if is_unserved or (not is_same_key and peer.delivered_until < published_until):
-                    progress.wanted.add(partition)
-                    if is_patient:
-                        blockers = [rival.key, partition]
-                    elif not progress.is_unreachable(partition):
-                        blockers = [partition, _RETRY]
-                elif is_patient and rival.key in peer.backlogs and rival.key not in state.holds:
-                    # The next retry asks again. Asking at once would spin while the backlog stands still.
-                    blockers = [rival.key, partition]
-            signals = (it.signal for it in state.signals)
-            if is_timer and any(it.name == rival.name and it.sent_at < published_until for it in signals):
-                blockers = [rival.key, _RETRY]
-            if is_timer and isinstance(rival, MessageSubscription):
-                blockers = blockers or self._find_lenders(rival, time)
-        return blockers
-
-    def _find_lenders(self, rival: MessageSubscription, time: int) -> list[int]:
-        """Return what to wait for if another instance has an earlier message, which it may still pass on."""
-        if self.lending.may_return(rival, time):
-            return [rival.key, _RETRY]
-        for home in self._list_sources(rival):
-            peer = self.progress.peers[home]
-            if peer.lent or peer.returned:
-                topic = find_topic(rival)
-                if topic in peer.returned:
-                    self.progress.wanted.add(home)
-                if topic in peer.returned or may_reach(peer.lent.get(topic), rival, time):
-                    return [rival.key, home]
-        return []
-
-    def _list_sources(self, receiver: Receiver) -> Iterable[int]:
-        if isinstance(receiver, SignalSubscription):
-            return self._state.outboxes
-        home = self._state.find_remote_home(receiver.correlation_key)
-        return (home,) if home else ()
-
     # Waking -----------------------------------------------------------------------------------------------------------
 
     def wake(self, key: int) -> None:
@@ -559,7 +509,7 @@ class Turns:
             self.progress.wanted.clear()
         elif state.now >= self._retry_at:
             self._retry_at = state.now + _RETRY_MS
-            self.ready.update(self._blocked.pop(_RETRY, {}))
+            self.ready.update(self._blocked.pop(RETRY, {}))
             while self._extended and self._extended[0][0] <= state.now:
                 _, key = heappop(self._extended)
                 self.ready[key] = None

@@ -200,20 +200,22 @@ def test_a_reply_in_time_wins_through_a_second_outage():
     assert cluster.path[-3:] == ["reply", "all", "process"]
 
 
-def test_a_reply_does_not_overtake_an_older_message():
-    choice = b.event_gateway("choose"), b.catch("reply", REPLY), ["choose", b.catch("b", B), "choose"]
-    cluster = begin(limit_all(*WORK, *choice))
-    cluster.now += 35_000
-    cluster.down = {AWAY}
+@pytest.mark.parametrize("partition", [HOME, AWAY])
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize(("second", "path"), [(35, ["b", "reply", "all"]), (55, ["reply", "all"])])
+def test_a_reply_overtakes_only_a_message_that_has_missed_the_deadline(partition, order, second, path):
+    branches = ["choose", b.catch("reply", REPLY)], ["choose", b.catch("b", B), "choose"]
+    cluster = begin(limit_all(*WORK, b.event_gateway("choose"), *branches[::order]), partition=partition)
+    cluster.now += second * 1000
     cluster.publish("B", KEY, ttl=600)
-    cluster.now += 55_000
-    cluster.recover()
+    cluster.now += (90 - second) * 1000
+    cluster.run()
     cluster.publish("reply", KEY, ttl=600)
 
-    complete(cluster)
+    cluster.do(partition, "complete_job", *cluster.leaders[partition].state.ready_jobs["work"])
     cluster.run(1)
 
-    assert [it for it in cluster.path if it in {"b", "reply", "all"}] == ["b", "reply", "all"]
+    assert [it for it in cluster.path if it in {"b", "reply", "all"}] == path
 
 
 def test_an_error_of_a_late_job_is_in_time():

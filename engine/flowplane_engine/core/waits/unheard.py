@@ -1,0 +1,85 @@
+"""Finds the partitions and instances that may still have an earlier message or signal for a wait's rivals (ADR 54)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.tables.instances import MessageSubscription, SignalSubscription, Timer
+from flowplane_engine.core.waits.lending import find_topic, may_reach
+from flowplane_engine.core.waits.rivals import shares_key
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.waits.lending import Lending
+    from flowplane_engine.core.waits.progress import Progress
+    from flowplane_engine.core.waits.rivals import Receiver, Rival
+
+# A hold waits for a rival's key, for a partition's number, or for this, which stands for the next retry.
+RETRY: Final = 0
+
+
+class Unheard:
+    """Compares a wait's turn with the other partitions' answers, and with the messages that are lent."""
+
+    def __init__(self, tokens: Tokens, progress: Progress, lending: Lending) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._progress = progress
+        self._lending = lending
+
+    def find(self, wait: Rival, time: int, rivals: list[Rival], published_until: int) -> list[int]:
+        """Ask the partitions that may still have something earlier for a rival, and return what to wait for."""
+        state = self._state
+        if not rivals or not state.outboxes or not self._tokens.can_use_format(OUTAGES_FORMAT):
+            return []
+        progress = self._progress
+        is_timer = isinstance(wait, Timer)
+        # After an outage, the partitions deliver one by one. A short wait for the others restores the order.
+        needs_time = is_timer or self._tokens.moments.is_late(time)
+        blockers = []
+        for rival in rivals:
+            is_same_key = shares_key(wait, rival) or (rival is wait and isinstance(wait, MessageSubscription))
+            if isinstance(rival, Timer) or not (needs_time or is_same_key):
+                continue
+            is_patient = is_timer or is_same_key
+            for partition in self._list_sources(rival):
+                peer = progress.peers[partition]
+                is_unserved = isinstance(rival, MessageSubscription) and rival.key > peer.served_key
+                if is_unserved or (not is_same_key and peer.delivered_until < published_until):
+                    progress.wanted.add(partition)
+                    if is_patient:
+                        blockers = [rival.key, partition]
+                    elif not progress.is_unreachable(partition):
+                        blockers = [partition, RETRY]
+                elif is_patient and rival.key in peer.backlogs and rival.key not in state.holds:
+                    # The next retry asks again. Asking at once would spin while the backlog stands still.
+                    blockers = [rival.key, partition]
+            signals = (it.signal for it in state.signals)
+            if is_timer and any(it.name == rival.name and it.sent_at < published_until for it in signals):
+                blockers = [rival.key, RETRY]
+            if is_timer and isinstance(rival, MessageSubscription):
+                blockers = blockers or self._find_lenders(rival, time)
+        return blockers
+
+    def _find_lenders(self, rival: MessageSubscription, time: int) -> list[int]:
+        """Return what to wait for if another instance has an earlier message, which it may still pass on."""
+        if self._lending.may_return(rival, time):
+            return [rival.key, RETRY]
+        for home in self._list_sources(rival):
+            peer = self._progress.peers[home]
+            if peer.lent or peer.returned:
+                topic = find_topic(rival)
+                if topic in peer.returned:
+                    self._progress.wanted.add(home)
+                if topic in peer.returned or may_reach(peer.lent.get(topic), rival, time):
+                    return [rival.key, home]
+        return []
+
+    def _list_sources(self, receiver: Receiver) -> Iterable[int]:
+        if isinstance(receiver, SignalSubscription):
+            return self._state.outboxes
+        home = self._state.find_remote_home(receiver.correlation_key)
+        return (home,) if home else ()
