@@ -25,6 +25,8 @@ from flowplane_engine.core.commands.external_tasks import ExternalWork, work_on_
 from flowplane_engine.core.commands.failed_requests import DeferredRequests, fail_subscription
 from flowplane_engine.core.commands.housekeeping import DueItemFailed
 from flowplane_engine.core.commands.incidents import resolve_incident
+from flowplane_engine.core.commands.instructions.instructor import Instructor
+from flowplane_engine.core.commands.instructions.request import Instructions
 from flowplane_engine.core.commands.job_leases import ANY_LEASE, check_lease, lease_jobs
 from flowplane_engine.core.commands.jobs import Jobs
 from flowplane_engine.core.commands.modification import (
@@ -51,7 +53,7 @@ from flowplane_engine.core.flow.savepoints import Savepoint, contain_run, take_s
 from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
 from flowplane_engine.core.limits.cell_facts import CellFacts
 from flowplane_engine.core.limits.host import Host, StaticHost
-from flowplane_engine.core.migration.migrator import Migrator
+from flowplane_engine.core.migration.migrator import ExactPlan, Migrator
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.changes import Author, ChangeKind
@@ -145,6 +147,7 @@ class Engine:
         self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc, self._job_limits)
         self._modifier = Modifier(self._tokens)
         self._suspensions = Suspensions(self._tokens, self._catcher)
+        self._instructor = Instructor(self._tokens, self._catcher, self._execution)
         self._migrator = Migrator(self._tokens, self._catcher, self._execution)
         self._deferred = DeferredRequests(self._tokens, self._fulfil)
         self._due_items = DueItems(
@@ -659,6 +662,39 @@ class Engine:
     def modify_instance(self, key: int, modification: Modification) -> None:
         """Activate some elements of a running instance and terminate others."""
         self._modifier.modify(self._find_process_instance(key), modification)
+        self._execution.run()
+
+    def start_by_instructions(
+        self,
+        process_id: str,
+        process_key: int,
+        instructions: Instructions,
+        variables: bytes,
+        *,
+        business_id: str,
+        traceparent: str,
+    ) -> ElementInstance:
+        """Follow Camunda 7's start instructions. A plain start of a Camunda 8 model keeps its rules."""
+        process = self._deployments.find_process(process_id, -1, process_key)
+        if not process.is_camunda7 and (start_at := instructions.list_plain_starts()):
+            return self.create_instance(
+                "",
+                variables,
+                process_key=process.key,
+                start_at=start_at,
+                business_id=business_id,
+                traceparent=traceparent,
+            )
+        return self._instructor.start(process, instructions, variables, business_id, traceparent)
+
+    def follow_instructions(self, key: int, instructions: Instructions) -> None:
+        """Modify a running instance as Camunda 7 does."""
+        self._instructor.modify(self._find_process_instance(key), instructions)
+
+    def migrate_by_plan(self, key: int, plan: ExactPlan, variables: bytes) -> None:
+        """Migrate a running instance as Camunda 7 does."""
+        target = self._deployments.find_process("", -1, plan.target_key)
+        self._migrator.follow_plan(self._find_process_instance(key), target, plan, variables)
         self._execution.run()
 
     def migrate_instance(

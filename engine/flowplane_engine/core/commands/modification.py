@@ -164,7 +164,7 @@ class Modifier:
                     f"{len(reusable):,} active instances. Name one of them as the ancestor: {keys}."
                 )
             scope = reusable[0]
-            _check_not_listening(scope)
+            check_not_listening(scope)
         for scope_id, variables in entry.activation.variables:
             receiver = next((around for around in ancestors_of(scope) if around.element.id == scope_id), None)
             if receiver is not None:
@@ -224,9 +224,9 @@ class Modifier:
         if ancestor.is_compensating:
             raise _invalid(f"No element can be activated in {ancestor.element.label}, which is being compensated.")
         if source is not None and source.is_cancelled:
-            _check_not_listening(source)
+            check_not_listening(source)
         else:
-            _check_not_listening(ancestor)
+            check_not_listening(ancestor)
         around = {"", target.id, *(scope.id for scope in scopes)}
         for scope_id, variables in activation.variables:
             check_room(self._tokens, ancestor, variables)
@@ -242,7 +242,7 @@ class Modifier:
         """
         current: ElementInstance | None = instance
         while current is not None and current.key in self._state.instances and not current.is_cancelled:
-            self._count_terminated_item(current)
+            count_terminated_item(self._tokens, current)
             self._tokens.terminate(current)
             if (current := current.parent) is not None:
                 children = remaining[current] = remaining.get(current) or current.children
@@ -252,15 +252,17 @@ class Modifier:
                     self._tokens.steps.append((current, Step.CONTINUE))
                     return
 
-    def _count_terminated_item(self, instance: ElementInstance) -> None:
-        """Keep the completion condition of a multi-instance activity from counting an item as completed."""
-        body = instance.parent
-        if body is not None and body.element.loop is not None and body.loop is not None:
-            result = body.loop.results[instance.position]
-            self._tokens.emit(LoopItemCompleted(body.key, instance.position, result, is_terminated=True))
+
+def count_terminated_item(tokens: Tokens, instance: ElementInstance) -> None:
+    """Keep the completion condition of a multi-instance activity from counting an item as completed."""
+    body = instance.parent
+    if body is not None and body.element.loop is not None and body.loop is not None:
+        result = body.loop.results[instance.position]
+        tokens.emit(LoopItemCompleted(body.key, instance.position, result, is_terminated=True))
 
 
-def _check_not_listening(instance: ElementInstance) -> None:
+def check_not_listening(instance: ElementInstance) -> None:
+    """Raise `CommandRejected` if an instance can get no token now."""
     if instance.listening is not None:
         reason = f"{instance.element.label} waits for listeners. Try again when they have completed."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)

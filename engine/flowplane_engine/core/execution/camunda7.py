@@ -42,7 +42,10 @@ def notify_creation(tokens: Tokens, settings: Settings, context: Context, header
     host.task_key = tokens.state.next_key()
     host.task_headers = decode_headers(headers)
     host.event_name = "create"
-    for listener in settings.listeners["create"]:
+    listeners = settings.listeners["create"]
+    if tokens.instructed is not None:
+        listeners = tokens.instructed.select(host.instance, listeners, are_listeners=True)
+    for listener in listeners:
         listener.evaluate(context)
     return prepare_headers(join(host.task_headers), tokens.state.now)
 

@@ -67,6 +67,8 @@ class Finisher:
         flows: Sequence[SequenceFlow] = ()
         ends_loop = False
         if (element.camunda7 or (parent and parent.element.camunda7)) and not instance.is_compensating:
+            if tokens.instructed is not None and tokens.instructed.keeps(instance):
+                return
             flows, ends_loop = self._end_camunda7(instance)
             if instance.key not in tokens.state.instances:
                 # A conditional boundary event has interrupted it.

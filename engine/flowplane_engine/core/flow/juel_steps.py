@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
@@ -16,12 +16,14 @@ from flowplane_engine.languages.juel import JuelExpression, Stored
 from flowplane_engine.languages.variable_json import join
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.camunda7_settings import Settings, Transfer, Value
     from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
+
+_T = TypeVar("_T")
 
 _NULL: Final = Stored(b"null", "Null")
 # What copying a variable costs, in the steps of a context's budget.
@@ -45,7 +47,7 @@ class JuelStep:
 
     def start(self, settings: Settings) -> None:
         """Evaluate the input parameters, which do not see each other, the start listeners, and a task's expression."""
-        for name, value in [(name, self._evaluate(value)) for name, value in settings.inputs]:
+        for name, value in [(name, self._evaluate(value)) for name, value in self._select(settings.inputs)]:
             self.host.set_variable(name, value, is_local=True)
         self.notify("start", settings.listeners.get("start", ()))
         if settings.expression is not None:
@@ -59,7 +61,7 @@ class JuelStep:
         # In Camunda 7, each token at a joining gateway is an instance of its own.
         for _ in range(len(instance.arrived_flows) or 1):
             self.notify("end", settings.listeners.get("end", ()))
-        for name, value in settings.outputs:
+        for name, value in self._select(settings.outputs):
             self.set_at(instance.parent or instance, name, self._evaluate(value))
 
     def take(self, flow: SequenceFlow, settings: Settings) -> None:
@@ -72,12 +74,17 @@ class JuelStep:
             self.notify("start", flow.target.camunda7.listeners.get("start", ()))
         self.host.element = None
 
-    def notify(self, event_name: str, listeners: Iterable[JuelExpression]) -> None:
+    def notify(self, event_name: str, listeners: Sequence[JuelExpression]) -> None:
         """Evaluate listeners."""
         self.host.event_name = event_name
-        for listener in listeners:
+        for listener in self._select(listeners, are_listeners=True):
             listener.evaluate(self.context)
         self.host.event_name = ""
+
+    def _select(self, parts: Sequence[_T], *, are_listeners: bool = False) -> Sequence[_T]:
+        if self._tokens.instructed is None:
+            return parts
+        return self._tokens.instructed.select(self.instance, parts, are_listeners=are_listeners)
 
     def set_at(self, instance: ElementInstance, name: str, value: Stored, *, is_local: bool = False) -> None:
         """Set a variable as an expression at another instance would."""

@@ -5,13 +5,17 @@ That unit of work is rolled back to its savepoint, and its caller then raises an
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from flowplane_engine.core.records.events import ElementLeft, IncidentReason, Step
+from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import SignalSubscription
 from flowplane_engine.languages.feel.errors import MACHINE_ERRORS
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import MessageSubscription
 
@@ -54,14 +58,31 @@ def contain(tokens: Tokens, error: Exception, savepoint: Savepoint, subject: str
 
 def contain_run(tokens: Tokens, error: Exception, savepoint: Savepoint, subject: str) -> bool:
     """Like `contain`, but for a whole command, due item or request, before which nothing was queued."""
+    _abandon_run(tokens)
+    is_contained = contain(tokens, error, savepoint, subject)
+    tokens.budgets.read_limits()
+    return is_contained
+
+
+@contextmanager
+def rejecting_whole(tokens: Tokens) -> Iterator[None]:
+    """Roll back a command that learns only after its first events that it must be rejected."""
+    savepoint = take_savepoint(tokens)
+    try:
+        yield
+    except CommandRejected:
+        _abandon_run(tokens)
+        _roll_back(tokens, savepoint)
+        tokens.budgets.read_limits()
+        raise
+
+
+def _abandon_run(tokens: Tokens) -> None:
     tokens.new_subscriptions.clear()
     tokens.released_keys.clear()
     tokens.ended_waits.clear()
     tokens.moments.clear()
     tokens.chains.abandon_run()
-    is_contained = contain(tokens, error, savepoint, subject)
-    tokens.budgets.read_limits()
-    return is_contained
 
 
 def block_receiver(tokens: Tokens, subscription: MessageSubscription | SignalSubscription) -> None:

@@ -58,6 +58,7 @@ from flowplane_engine.languages.variable_types import TYPES_PREFIX, detach_types
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from flowplane_engine.core.flow.instructed import Instructed
     from flowplane_engine.core.flow.job_results import PendingChange
     from flowplane_engine.core.flow.tracing import Tracer
     from flowplane_engine.core.records.requests import PartitionRequest
@@ -120,6 +121,7 @@ class Tokens:
         self.ending: list[ElementInstance] = []
         # The commands on user tasks that wait for listeners, by the keys of their element instances.
         self.pending_changes: WeakValueDictionary[int, PendingChange] = WeakValueDictionary()
+        self.instructed: Instructed | None = None
         self.changes = VariableChanges(state)
         self.budgets = Budgets(state, self.raise_incident)
         self.chains = Chains(state, self.budgets)

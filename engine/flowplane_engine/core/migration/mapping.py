@@ -22,10 +22,19 @@ class ElementMapping:
 
     Attributes:
         ids: the mappings of elements and sequence flows.
+        is_exact: as in Camunda 7, each active element must be in `ids`, and an event that is not begins anew.
         notices: what the planning has found, including what is renewed.
     """
 
-    def __init__(self, source: Process, target: Process, ids: Mapping[str, str], renewed: Collection[str]) -> None:
+    def __init__(
+        self,
+        source: Process,
+        target: Process,
+        ids: Mapping[str, str],
+        renewed: Collection[str],
+        *,
+        is_exact: bool = False,
+    ) -> None:
         """Raise `CommandRejected` unless the mappings fit the two models."""
         for source_id, target_id in ids.items():
             source_kind = _classify(source, source_id)
@@ -36,7 +45,8 @@ class ElementMapping:
         self.target = target
         self.ids = ids
         self.notices: set[Notice] = set()
-        self._renewed = renewed
+        self.renewed = renewed
+        self.is_exact = is_exact
         self._compensated = _pair_compensated(source, target, ids)
         for element_id in renewed:
             # One batch operation may cover several versions, of which only some have the element.
@@ -46,7 +56,7 @@ class ElementMapping:
     def offer_renewal(self, notice: Notice) -> bool:
         """Note something that would stay on the old model, and return whether the caller has asked to renew it."""
         self.notices.add(notice)
-        return notice.element_id in self._renewed
+        return notice.element_id in self.renewed
 
     def find_anywhere(self, element: Element) -> Element | None:
         """Return the element of the target version with the same or the mapped id, in whichever scope."""
@@ -69,8 +79,11 @@ class ElementMapping:
 
     def require(self, element: Element) -> Element:
         """Return the counterpart of an active element. Raises `CommandRejected`."""
+        has_id = element.scope is not None and element.behavior is not Behavior.AD_HOC_FLOW
+        if self.is_exact and has_id and element.id not in self.ids:
+            raise refuse(f"The plan has no instruction for its active activity {element.id!r}.")
         target = self.find(element)
-        if target is not None and _describe_work(target) == _describe_work(element):
+        if target is not None and describe_work(target) == describe_work(element):
             if (_job_type_of(element), _job_type_of(target)) == (NATIVE_USER_TASK_TYPE, USER_TASK_TYPE):
                 raise refuse(f"The Camunda user task {element.label} cannot become a user task for a job worker.")
             return target
@@ -79,7 +92,7 @@ class ElementMapping:
             f"version {self.target.version} of {self.target.id!r}."
         )
         if target is not None:
-            reason += f" It {_describe_work(element)}, but {target.label} there {_describe_work(target)}."
+            reason += f" It {describe_work(element)}, but {target.label} there {describe_work(target)}."
         raise refuse(reason)
 
 
@@ -116,7 +129,7 @@ def _job_type_of(element: Element) -> str:
     return element.job.type.text
 
 
-def _describe_work(element: Element) -> str:
+def describe_work(element: Element) -> str:
     """Return what an active element does. It can continue only as an element that does the same."""
     if _job_type_of(element) in TASK_TYPES:
         return "waits for a person"

@@ -5,7 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+import msgspec
+
 from flowplane_engine.core.execution.ad_hoc import plan_migrated_variables
+from flowplane_engine.core.flow.command_limits import check_room
 from flowplane_engine.core.flow.joins import describe_blocked_join
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.migration.completed import plan_completed
@@ -23,7 +26,9 @@ from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe
 from flowplane_engine.core.migration.subscriptions import plan_subscriptions, replace_subscriptions
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.events import ElementMigrated
+from flowplane_engine.core.tables.camunda7_ids import name_definition
 from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -33,6 +38,16 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.waits.catching import EventCatcher
     from flowplane_engine.languages.bpmn.graph import Element, Process
+
+
+class ExactPlan(msgspec.Struct, frozen=True):
+    """A valid plan of Camunda 7 (`core.migration.plans`). The keys are those of its versions."""
+
+    source_key: int
+    target_key: int
+    element_ids: dict[str, str]
+    renewed: list[str]
+    is_dry_run: bool = False
 
 
 class Migrator:
@@ -47,8 +62,30 @@ class Migrator:
         self, instance: ElementInstance, target: Process, element_ids: Mapping[str, str], renewed: Collection[str]
     ) -> None:
         """Migrate a process instance to another version. Raises `CommandRejected`."""
+        mapping = ElementMapping(instance.element.process, target, element_ids, renewed)
+        self._carry_out(instance, self._plan(instance, mapping))
+
+    def follow_plan(self, instance: ElementInstance, target: Process, plan: ExactPlan, variables: bytes) -> None:
+        """Migrate a process instance as Camunda 7 does, and set variables. Raises `CommandRejected`."""
         source = instance.element.process
-        actions = self._plan(instance, ElementMapping(source, target, element_ids, renewed))
+        if source.key != plan.source_key:
+            raise refuse(f"It runs {name_definition(source)}, which is not the source of the plan.")
+        check_room(self._tokens, instance, variables)
+        mapping = ElementMapping(source, target, plan.element_ids, plan.renewed, is_exact=True)
+        try:
+            actions = self._plan(instance, mapping)
+        finally:
+            self._tokens.contexts.clear()
+        for notice in mapping.notices:
+            if notice.kind is NoticeKind.COMPENSATION:
+                raise refuse(f"Its completed activity {notice.element_id!r} would lose its compensation handler.")
+        if not plan.is_dry_run:
+            self._carry_out(instance, actions)
+            if variables != NO_VARIABLES:
+                self._tokens.write(instance.key, variables, FROM_CLIENT)
+
+    def _carry_out(self, instance: ElementInstance, actions: list[Action]) -> None:
+        source = instance.element.process
         if instance.correlation_key:
             self._tokens.released_keys.append((source.id, instance.correlation_key, self._tokens.state.now))
         for action in actions:

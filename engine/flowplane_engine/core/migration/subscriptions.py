@@ -60,8 +60,11 @@ def plan_subscriptions(
                 added.append(element)
                 continue
             plan.waits.append(_carry_over(wait, element, tokens.state.now))
-            if _is_checked(wait, element):
+            if _is_checked(mapping, wait, element):
                 plan.checked.add(element)
+    if mapping.is_exact:
+        # Camunda 7 checks no condition before the next change of a variable.
+        plan.checked.update(added)
     if is_interrupted(instance):
         added = [element for element in added if not is_event_subprocess(element)]
     if instance.element not in open_waits:
@@ -123,6 +126,8 @@ def _event_of(element: Element) -> EventDefinition:
 
 
 def _is_renewed(mapping: ElementMapping, old: Element, new: Element) -> bool:
+    if mapping.is_exact and old.condition is None:
+        return _event_id(old) not in mapping.ids or _event_id(old) in mapping.renewed
     if not mapping.ids or _event_id(old) in mapping.ids:
         return False
     return _describe_event(_event_of(old)) != _describe_event(_event_of(new))
@@ -174,11 +179,11 @@ def _carry_over(wait: Subscription, element: Element, now: int) -> PlannedWait:
             return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
 
 
-def _is_checked(wait: Subscription, target: Element) -> bool:
+def _is_checked(mapping: ElementMapping, wait: Subscription, target: Element) -> bool:
     """Return whether a wait is for the target's condition, and its check is neither postponed nor blocked."""
     if not isinstance(wait, ConditionSubscription) or wait.due or wait.incident or target.condition is None:
         return False
-    return wait.condition.expression.text == target.condition.expression.text
+    return mapping.is_exact or wait.condition.expression.text == target.condition.expression.text
 
 
 def _has_started(instance: ElementInstance) -> bool:

@@ -16,8 +16,10 @@ from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, ReadErrorDetails, Report
 from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.camunda7.names import LOGGED_DETAILS_PATH
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
@@ -222,7 +224,17 @@ async def _set_retries(request: Camunda7Request) -> None:
 
 @route("GET", "/external-task/{id}/errorDetails", scopes=(Scope.READ_INSTANCES, Scope.WORK_JOBS))
 async def _get_error_details(request: Camunda7Request) -> HttpResponse | None:
-    if details := await request.cluster.run(request.key, ReadErrorDetails()):
+    return _describe_details(await request.cluster.run(request.key, ReadErrorDetails()))
+
+
+@route("GET", "/history/external-task-log/{id}/error-details", scopes=(Scope.READ_INSTANCES,), since=FIRST_APPLICATIONS)
+async def _get_logged_details(request: Camunda7Request) -> HttpResponse | None:
+    entry = await request.cluster.read_view(f"GET {LOGGED_DETAILS_PATH}", request.names[0])
+    return _describe_details((entry["details"] or "").encode())
+
+
+def _describe_details(details: bytes) -> HttpResponse | None:
+    if details:
         headers = (("x-content-type-options", "nosniff"),)
         return HttpResponse(HTTPStatus.OK, details, "text/plain; charset=utf-8", headers)
     return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from http import HTTPStatus
-from typing import Annotated, Any, Final, Literal, TypeAlias
+from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
 
@@ -12,7 +12,8 @@ from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.languages.feel import due_time
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
 from flowplane_engine.node.camunda7.former_ids import find_keys
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
+from flowplane_engine.node.camunda7.instructions import SkippingBody, add_start_instructions
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, to_stored
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import Start
 from flowplane_engine.node.gateway.own_protocol import Lookup, SuspensionChange, TimerChange
@@ -32,12 +33,7 @@ _COMMANDS_AT_ONCE: Final = 100
 route = make_router(Scope.WRITE_INSTANCES)
 
 
-class _Instruction(Body):
-    type: Literal["startBeforeActivity"]
-    activity_id: str
-
-
-class _StartBody(Body):
+class _StartBody(SkippingBody):
     variables: Variables = {}
     business_key: BusinessKey = ""
     start_instructions: list[msgspec.Raw] = []
@@ -75,8 +71,9 @@ async def _start_version(request: Camunda7Request) -> bytes:
 
 async def _start(request: Camunda7Request, process_id: str, process_key: int) -> bytes:
     body = request.read(_StartBody)
-    start_at = tuple(read_object(bytes(content), _Instruction).activity_id for content in body.start_instructions)
-    start = Start(process_id, process_key, str(body.business_key), body.with_variables_in_return, start_at)
+    start = Start(process_id, process_key, str(body.business_key), body.with_variables_in_return)
+    if body.start_instructions or body.skip_custom_listeners or body.skip_io_mappings:
+        add_start_instructions(request.cluster, start, body.start_instructions, body)
     return await request.cluster.run(0, start, to_stored(body.variables))
 
 

@@ -17,6 +17,8 @@ from flowplane_engine.node.camunda7 import (
     events,
     external_tasks,
     instances,
+    instructions,
+    migration,
     tasks,
     variables,
 )
@@ -44,6 +46,8 @@ _ROUTERS: Final = (
     deployments.route,
     deletions.route,
     instances.route,
+    instructions.route,
+    migration.route,
     variables.route,
     external_tasks.route,
     tasks.route,

@@ -73,6 +73,7 @@ def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:
     route.add("PUT", f"{path}/{{name}}", partial(_set_one, **place), scopes=writers)
 
 
-_add_routes("/process-instance/{id}/variables", of_task=False, is_local=True)
+_add_routes("/process-instance/{id}/variables", of_task=False, is_local=False)
+_add_routes("/execution/{id}/localVariables", of_task=False, is_local=True)
 _add_routes("/task/{id}/variables", of_task=True, is_local=False)
 _add_routes("/task/{id}/localVariables", of_task=True, is_local=True)

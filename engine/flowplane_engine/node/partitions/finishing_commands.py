@@ -25,6 +25,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.erase_kept_messages,
         Engine.evaluate_decision,
         Engine.fail_job,
+        Engine.migrate_by_plan,
         Engine.migrate_instance,
         Engine.move_timers,
         Engine.pause_process,

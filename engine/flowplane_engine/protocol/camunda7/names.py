@@ -17,6 +17,8 @@ ROOTS_PATH: Final = "/process-definition/roots"
 # The id is any key of the cell that is asked.
 CANDIDATES_PATH: Final = "/external-task/candidates/{id}"
 FORMER_IDS_PATH: Final = "/former-ids/{id}"
+# Here a node reads the details of a failure, which its client gets as plain text.
+LOGGED_DETAILS_PATH: Final = "/logged-details/{id}"
 
 _KEY: Final = re.compile("[1-9][0-9]{0,17}")
 

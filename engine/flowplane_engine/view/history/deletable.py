@@ -20,6 +20,7 @@ _PARTS_OF_INSTANCES: Final = {
     "variable_writes": "length(document) - 20",
     "incidents": "length(message)",
     "attempts": "length(message)",
+    "failure_details": "length(details)",
     "jobs": "length(headers)",
     "subscriptions": "length(correlation_key)",
     "correlations": "length(correlation_key)",

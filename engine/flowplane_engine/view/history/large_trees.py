@@ -51,6 +51,7 @@ UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FRO
     + {measure_parts(f"instance IN {_TREE}")}
     + (SELECT total({WRITE_BYTES}) FROM variable_writes WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + coalesce(length(message), 0)) FROM attempts WHERE instance IN {_TREE})
+    + (SELECT total(length(details)) FROM failure_details WHERE instance IN {_TREE})
     + (SELECT total(size) FROM decision_instances WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + length(headers) + {LISTED_BYTES} * (SELECT count(*) FROM task_lists WHERE task = key)
         + {LISTED_BYTES} * (SELECT count(*) FROM task_inboxes WHERE task = key))

@@ -10,6 +10,7 @@ from flowplane_engine.view.history.aggregates import Change
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.view.history.row_buffer import WaitRow
 from flowplane_engine.view.history.tables.database import key_range
+from flowplane_engine.view.history.tables.failure_details import ADD_FAILURE_DETAILS
 from flowplane_engine.view.history.tables.gaps import list_gaps
 from flowplane_engine.view.history.tables.topics import RENEW_TOPIC, WAS_AWAITED, add_instances, hash_key
 
@@ -137,6 +138,8 @@ class Waits:
 
     def _fail_job(self, event: e.JobFailed) -> None:
         self._add_attempt(event.key, "error" if event.cause else "failed", event.message, event.retries)
+        if event.details is not None:
+            self._execute(ADD_FAILURE_DETAILS, (event.key, self._elements.now, event.details))
         if event.retries < 1:
             state = "blocked"
         elif event.retry_at:

@@ -80,7 +80,7 @@ def test_what_cannot_be_followed_is_refused_and_changes_nothing(ours, name):
     serialized = typed("Object", "rO0", serializationDataFormat="application/x-java-serialized-object")
     cases = [
         (start, {"skipIoMappings": True}, "skipIoMappings"),
-        (start, {"startInstructions": [{"type": "startAfterActivity", "activityId": "work"}]}, "startAfterActivity"),
+        (start, {"startInstructions": [{"type": "cancel", "activityId": "work"}]}, "cancel"),
         (start, {"variables": {"a": typed("Bytes", "AA==")}}, "type Bytes"),
         (start, {"variables": {"a": serialized}}, "runs no Java"),
         (start, {"variables": {"a": typed("Json", "{")}}, "does not fit"),

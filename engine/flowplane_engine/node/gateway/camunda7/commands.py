@@ -10,6 +10,8 @@ from typing import TypeAlias
 import msgspec
 
 from flowplane_engine.core.commands.external_tasks import ExternalWork
+from flowplane_engine.core.commands.instructions.request import Instructions
+from flowplane_engine.core.migration.migrator import ExactPlan
 from flowplane_engine.core.records.events import DeployedFile
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 
@@ -77,7 +79,7 @@ class ReadErrorDetails(_Command):
 
 
 class Start(_Command):
-    """Starts an instance, at the start event of a message if one is named."""
+    """Starts an instance, at the start event of a message if one is named. Only release 1.8.0 needs `start_at`."""
 
     process_id: str
     process_key: int
@@ -85,6 +87,19 @@ class Start(_Command):
     returns_variables: bool
     start_at: tuple[str, ...] = ()
     message: str = ""
+    instructions: Instructions | None = None
+
+
+class Modify(_Command):
+    """Modifies a process instance."""
+
+    instructions: Instructions
+
+
+class Migrate(_Command):
+    """Migrates a process instance, and sets the call's variables."""
+
+    plan: ExactPlan
 
 
 class Deliver(_Command):
@@ -95,7 +110,7 @@ class Deliver(_Command):
 
 
 class ReadVariables(_Command):
-    """Asks for the variables of a process instance or a user task: for all, or for those named."""
+    """Asks for the variables of an execution or a user task: for all, or for those named."""
 
     of_task: bool
     is_local: bool
@@ -105,7 +120,7 @@ class ReadVariables(_Command):
 
 
 class WriteVariables(_Command):
-    """Sets variables of a process instance or a user task."""
+    """Sets variables of an execution or a user task."""
 
     of_task: bool
     is_local: bool
@@ -153,6 +168,8 @@ Command: TypeAlias = (
     | Report
     | ReadErrorDetails
     | Start
+    | Modify
+    | Migrate
     | Deliver
     | ReadVariables
     | WriteVariables

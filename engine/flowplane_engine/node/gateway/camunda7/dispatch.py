@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.camunda7 import commands, deployments, external_tasks, instances
+from flowplane_engine.node.gateway.camunda7 import changes, commands, deployments, external_tasks, instances
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
 from flowplane_engine.node.gateway.work_kinds import classify_job, classify_start
 
@@ -25,6 +25,8 @@ _HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[b
     commands.Report: external_tasks.report,
     commands.ReadErrorDetails: external_tasks.read_error_details,
     commands.Start: instances.start,
+    commands.Modify: changes.modify,
+    commands.Migrate: changes.migrate,
     commands.Deliver: instances.deliver,
     commands.ReadVariables: instances.read_variables,
     commands.WriteVariables: instances.set_variables,

@@ -7,14 +7,15 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.gateway.calls.pending_changes import submit_change
 from flowplane_engine.node.gateway.camunda7.forms import read_form, submit_form
 from flowplane_engine.node.server.trace_context import TRACEPARENT
-from flowplane_engine.protocol.camunda7.names import write_definition_id
 from flowplane_engine.protocol.camunda7.variables import write_value, write_variables
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -50,6 +51,15 @@ async def start(partition: Partition, call: Camunda7Call, command: Start) -> byt
             instance = engine.start_by_message(
                 command.process_id, command.message, variables, command.business_key, traceparent
             )
+        elif command.instructions is not None:
+            instance = engine.start_by_instructions(
+                command.process_id,
+                command.process_key,
+                command.instructions,
+                variables,
+                business_id=command.business_key,
+                traceparent=traceparent,
+            )
         else:
             instance = engine.create_instance(
                 command.process_id,
@@ -63,7 +73,7 @@ async def start(partition: Partition, call: Camunda7Call, command: Start) -> byt
         described: Json = {
             "links": [],
             "id": str(instance.key),
-            "definitionId": write_definition_id(process.id, process.version, process.key),
+            "definitionId": name_definition(process),
             "definitionKey": process.id,
             "businessKey": read_business_key(instance),
             "caseInstanceId": None,
@@ -94,8 +104,8 @@ async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) ->
             return None
         instance = subscription.owner.process_instance
         described: Json = {
-            "id": str(subscription.owner.key),
-            "processInstanceId": str(instance.key),
+            "id": name_execution(subscription.owner),
+            "processInstanceId": name_execution(instance),
             "ended": instance.key not in engine.state.instances,
             "tenantId": engine.state.controls.tenant_id or None,
         }
@@ -117,6 +127,8 @@ async def read_variables(partition: Partition, call: Camunda7Call, command: Read
         types = visible_types(scope)
         if command.of_form:
             variables, types = read_form(scope, partition.read_ms())
+        elif command.is_local and not command.of_task and not _is_scope(scope):
+            variables = NO_VARIABLES
         elif command.is_local:
             variables = scope.variables
         else:
@@ -128,6 +140,10 @@ async def read_variables(partition: Partition, call: Camunda7Call, command: Read
 async def set_variables(partition: Partition, call: Camunda7Call, command: WriteVariables) -> bytes:
     """Write variables."""
     scope = await _find_scope(partition, call.key, of_task=command.of_task)
+    if command.is_local and not command.of_task and not _is_scope(scope):
+        reason = f"The execution {call.key} is a parallel path, which has no local variables in this engine."
+        advice = f"Give {scope.element.label} an input parameter to make it a scope, or set the instance's variables."
+        raise CommandRejected(RejectionCode.INVALID_STATE, f"{reason} {advice}")
     await submit_change(partition, partition.engine.set_variables, scope.key, call.variables, is_local=command.is_local)
     return b""
 
@@ -159,6 +175,11 @@ async def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) 
     return msgspec.json.encode(rows)
 
 
+def _is_scope(instance: ElementInstance) -> bool:
+    settings = instance.element.camunda7
+    return settings is None or settings.is_scope or instance.is_process_instance
+
+
 async def _find_scope(partition: Partition, key: int, *, of_task: bool) -> ElementInstance:
     """This pauses only before it raises, so no other command comes between the lookup and its use."""
     partition.check_leading()
@@ -167,9 +188,13 @@ async def _find_scope(partition: Partition, key: int, *, of_task: bool) -> Eleme
     if of_task and key in state.user_tasks:
         return state.user_tasks[key].owner
     instance = state.find_instance(key)
-    if not of_task and instance is not None and instance.is_process_instance:
+    if not of_task and instance is not None:
+        parent = instance.parent
+        # In Camunda 7, the only token of a scope runs in that scope's execution, unless its element is a scope too.
+        if parent is not None and parent.child_count == 1 and not _is_scope(instance):
+            return parent
         return instance
     # A deposed leader would not know the latest instances.
     await partition.wait_for_disk()
-    noun = "open task" if of_task else "running process instance"
+    noun = "open task" if of_task else "running process instance or execution"
     raise CommandRejected(RejectionCode.NOT_FOUND, f"No {noun} has the id {key}: it may have ended.")

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.view.history.tables import (
+    failure_details,
     open_jobs,
     search_tables,
     shared_values,
@@ -194,6 +195,7 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM former_ids WHERE instance = old.key; END""",
         ),
     ),
+    86: Migration(failure_details.TABLES, statements=failure_details.STATEMENTS),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -96,7 +96,7 @@ def _filter_period(members: dict[str, ResultMember]) -> dict[str, FieldFilter]:
     }
 
 
-_RUNNING: Final = Listing(
+RUNNING: Final = Listing(
     "running process instance",
     "instances i",
     _RUNS,
@@ -226,7 +226,7 @@ def _has_type(given: object, values: Bindings) -> str:
     return equal(_KIND)(given, values)
 
 
-_ACTIVITIES: Final = Listing(
+ACTIVITIES: Final = Listing(
     "activity instance in the history",
     "elements e",
     ELEMENTS.where,
@@ -260,9 +260,9 @@ _ACTIVITIES: Final = Listing(
 )
 
 route = make_router()
-add_lists(route, "/process-instance", _RUNNING, "GET", "POST")
-route.add("GET", "/process-instance/{id}", partial(get_item, _RUNNING))
+add_lists(route, "/process-instance", RUNNING, "GET", "POST")
+route.add("GET", "/process-instance/{id}", partial(get_item, RUNNING))
 add_lists(route, "/history/process-instance", _HISTORIC, "GET", "POST")
 route.add("GET", "/history/process-instance/{id}", partial(get_item, _HISTORIC))
-add_lists(route, "/history/activity-instance", _ACTIVITIES, "GET", "POST")
-route.add("GET", "/history/activity-instance/{id}", partial(get_item, _ACTIVITIES))
+add_lists(route, "/history/activity-instance", ACTIVITIES, "GET", "POST")
+route.add("GET", "/history/activity-instance/{id}", partial(get_item, ACTIVITIES))

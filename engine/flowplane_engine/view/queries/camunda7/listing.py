@@ -10,7 +10,7 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router, Spread
+from flowplane_engine.protocol.routes.declaration import FIRST_CAMUNDA7, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
@@ -92,10 +92,12 @@ class _ListQuery(NamedTuple):
     limit: int
 
 
-def make_router(*further_scopes: Scope, spread: Spread = Spread.BY_KEY, **options: Any) -> Router[ViewRequest]:
+def make_router(
+    *further_scopes: Scope, spread: Spread = Spread.BY_KEY, since: Since = FIRST_CAMUNDA7, **options: Any
+) -> Router[ViewRequest]:
     """Return a router for routes that a token may use if it reads instances, or has one of these scopes."""
     return Router(
-        FIRST_CAMUNDA7,
+        since,
         dialect=Dialect.CAMUNDA7,
         scopes=(Scope.READ_INSTANCES, *further_scopes),
         spread=spread,

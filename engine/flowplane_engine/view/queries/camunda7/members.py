@@ -11,7 +11,7 @@ from flowplane_engine.view.history.suspensions import is_suspended
 from flowplane_engine.view.queries.camunda7.filters import among, equal
 from flowplane_engine.view.queries.camunda7.ids import ID as ID
 from flowplane_engine.view.queries.searches.operators import TIME, FieldFilter, Related, ValueKind
-from flowplane_engine.view.queries.searches.places import of_step
+from flowplane_engine.view.queries.searches.places import in_instance, of_step
 from flowplane_engine.view.queries.searches.resource import ResultMember, column, flag, lookup
 from flowplane_engine.view.queries.searches.variables import in_variables
 
@@ -50,7 +50,7 @@ def activity_instance_of(element: str) -> str:
 
 def root_of(instance: str) -> ResultMember:
     """Return the top-level instance around an instance."""
-    return lookup("coalesce(r.root, r.key)", ID, "instances r", "r.key", instance)
+    return in_instance(instance, ID)["rootProcessInstanceKey"]
 
 
 def in_process_variables(instance: str) -> Related:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.activity_types import EVENT_TYPES, name_type
 from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.protocol.camunda7.definitions import describe_file, read_documentation
 from flowplane_engine.view.history.definitions import index_elements
@@ -16,22 +17,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.view.queries.request import ViewRequest
-
-# By the element: its type without a trigger, and the pattern for one with a trigger.
-_EVENT_TYPES: Final = {
-    "startEvent": ("startEvent", "{trigger}StartEvent"),
-    "endEvent": ("noneEndEvent", "{trigger}EndEvent"),
-    "boundaryEvent": ("boundaryEvent", "boundary{Trigger}"),
-    "intermediateCatchEvent": ("intermediateCatchEvent", "intermediate{Trigger}Catch"),
-    "intermediateThrowEvent": ("intermediateNoneThrowEvent", "intermediate{Trigger}ThrowEvent"),
-}
-_IRREGULAR_TYPES: Final = {
-    "timerStartEvent": "startTimerEvent",
-    "boundaryCompensation": "compensationBoundaryCatch",
-    "intermediateTimerCatch": "intermediateTimer",
-    "intermediateConditionalCatch": "intermediateConditional",
-    "intermediateSignalThrowEvent": "intermediateSignalThrow",
-}
 
 
 def read_file(request: ViewRequest, definition_id: str) -> bytes:
@@ -49,22 +34,16 @@ def describe_definitions(request: ViewRequest, definitions: list[Json]) -> None:
 
 def name_activity_types(request: ViewRequest, activities: list[Json]) -> None:
     """Give the events among the activities their types."""
-    events = [activity for activity in activities if activity["activityType"] in _EVENT_TYPES]
+    events = [activity for activity in activities if activity["activityType"] in EVENT_TYPES]
     for event, xml in _pair_with_elements(request, events, "activityId"):
-        name, pattern = _EVENT_TYPES[event["activityType"]]
-        for child in xml.iterchildren(f"{document.BPMN}*"):
-            kind = document.kind(child)
-            if kind.endswith("EventDefinition"):
-                trigger = kind.removesuffix("EventDefinition").replace("compensate", "compensation")
-                name = pattern.format(trigger=trigger, Trigger=trigger.capitalize())
-        event["activityType"] = _IRREGULAR_TYPES.get(name, name)
+        event["activityType"] = name_type(xml)
 
 
 def describe_tasks(request: ViewRequest, tasks: list[Json]) -> None:
     """Give user tasks their descriptions, and the bindings of their forms."""
     for task, xml in _pair_with_elements(request, tasks, "taskDefinitionKey"):
         task["description"] = task["description"] or read_documentation(xml)
-        if task["camundaFormRef"]:
+        if task.get("camundaFormRef"):
             version = read_setting(xml, "formRefVersion")
             task["camundaFormRef"] = {
                 "key": task["camundaFormRef"],

@@ -3,11 +3,14 @@
 from typing import Final
 
 from flowplane_engine.view.queries.camunda7 import (
+    activity_tree,
     definitions,
+    external_task_log,
     external_tasks,
     ids,
     incidents,
     instances,
+    past_tasks,
     subscriptions,
     tasks,
     variables,
@@ -22,4 +25,7 @@ ROUTERS: Final = (
     ids.route,
     incidents.route,
     subscriptions.route,
+    activity_tree.route,
+    external_task_log.route,
+    past_tasks.route,
 )

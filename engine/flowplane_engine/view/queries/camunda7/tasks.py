@@ -115,7 +115,7 @@ def _read_one_list(tasks: Listing, query: Json) -> Listing:
     )
 
 
-_TASKS: Final = Listing(
+TASKS: Final = Listing(
     "open task",
     "user_tasks t",
     "t.ended IS NULL AND t.is_native",
@@ -180,5 +180,5 @@ _TASKS: Final = Listing(
 )
 
 route = make_router(Scope.WORK_USER_TASKS)
-add_lists(route, "/task", _TASKS, "GET", "POST")
-route.add("GET", "/task/{id}", partial(get_item, _TASKS))
+add_lists(route, "/task", TASKS, "GET", "POST")
+route.add("GET", "/task/{id}", partial(get_item, TASKS))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.protocol.camunda7.variables import write_value
-from flowplane_engine.view.queries.camunda7.filters import ALL, EXACT_CASE, among, equal, like, of_variables
+from flowplane_engine.view.queries.camunda7.filters import ALL, EXACT_CASE, among, equal, inside, like, of_variables
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, make_router, read_option
 from flowplane_engine.view.queries.camunda7.members import (
     ID,
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.queries.searches.operators import Bindings
 
 _OPTION: Final = "deserializeValues"
+_OF_TASKS: Final = "(v.instance, v.scope) IN (SELECT t.instance, t.owner FROM user_tasks t WHERE {})"
 _PLACE: Final = locate("e.step", "v.instance", "v.scope")
 _VARIABLE: Final = {
     "id": VARIABLES.members["variableKey"],
@@ -37,6 +38,9 @@ _VARIABLE: Final = {
     ),
     **pick(_PLACE, "processDefinitionId", "processInstanceId", "executionId"),
     "activityInstanceId": column(activity_instance_of("v.scope"), ID),
+    "taskId": column(
+        "(SELECT t.key FROM user_tasks t WHERE t.instance = v.instance AND t.owner = v.scope AND t.is_native)", ID
+    ),
 }
 
 
@@ -58,7 +62,7 @@ _ACTIVE: Final = Listing(
     "e.ended_at IS NULL",
     "v.instance, v.scope, v.name",
     _VARIABLE,
-    constants=dict.fromkeys(("caseInstanceId", "caseExecutionId", "taskId", "tenantId", "errorMessage")),
+    constants=dict.fromkeys(("caseInstanceId", "caseExecutionId", "tenantId", "errorMessage")),
     filters={
         **filter_by({"variableName": _VARIABLE["name"]}),
         "variableNameLike": like(_VARIABLE["name"]),
@@ -66,6 +70,7 @@ _ACTIVE: Final = Listing(
         "variableValues": of_variables("{}"),
         **filter_by(pick(_PLACE, "processInstanceId", "processDefinitionId", "processDefinitionKey", "executionId")),
         "activityInstanceIdIn": among(_PLACE["executionId"]),
+        "taskIdIn": inside(_OF_TASKS, among(column("t.key", ID))),
         "includeDeleted": ALL,
         "withoutTenantId": ALL,
         **EXACT_CASE,

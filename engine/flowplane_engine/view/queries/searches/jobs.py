@@ -54,11 +54,15 @@ _ENDED_STATES: Final = ("COMPLETED", "CANCELED", "ERROR_THROWN")
 _LISTENER_EVENTS: Final = tuple(dict.fromkeys((*ListenerEvent.__members__, "BEFORE_ALL", "CANCEL")))
 
 
-def _has_key(keys: list[int], values: Bindings) -> str:
-    listed = values.add_all(keys)
-    return f"""+x.key IN {listed} AND x.owner IN (SELECT owner FROM jobs WHERE key IN {listed} UNION ALL
+def select_owners(keys: list[int], values: Bindings) -> str:
+    """Return the query for the element instances of some jobs."""
+    return f"""SELECT owner FROM jobs WHERE key IN {values.add_all(keys)} UNION ALL
         SELECT c.key FROM json_each({values.add(str(keys))}) it CROSS JOIN elements c
-        WHERE c.key BETWEEN it.value - {MAX_DISTANCE} AND it.value AND c.key + c.job = it.value)"""
+        WHERE c.key BETWEEN it.value - {MAX_DISTANCE} AND it.value AND c.key + c.job = it.value"""
+
+
+def _has_key(keys: list[int], values: Bindings) -> str:
+    return f"+x.key IN {values.add_all(keys)} AND x.owner IN ({select_owners(keys, values)})"
 
 
 def _has_state(condition: object, values: Bindings) -> str:

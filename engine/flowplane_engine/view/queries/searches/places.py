@@ -46,7 +46,7 @@ def has_root(alias: str, keys: list[int], values: Bindings) -> str:
         UNION ALL SELECT key FROM instances WHERE key IN {listed} AND root IS NULL)"""
 
 
-def in_instance(instance: str) -> dict[str, ResultMember]:
+def in_instance(instance: str, kind: ValueKind = KEY) -> dict[str, ResultMember]:
     """Return the process instance, its root and its tenant."""
     roots = Related(
         instance,
@@ -54,11 +54,11 @@ def in_instance(instance: str) -> dict[str, ResultMember]:
         f"SELECT 1 FROM instances r WHERE r.key = {instance} AND {{}}",
     )
     return {
-        "processInstanceKey": column(instance, KEY),
+        "processInstanceKey": column(instance, kind),
         "rootProcessInstanceKey": ResultMember(
             f"(SELECT {_ROOT} FROM instances r WHERE r.key = {instance})",
-            str,
-            compare(_ROOT, KEY, within=roots, equals=partial(has_root, "r")),
+            kind.write,
+            compare(_ROOT, kind, within=roots, equals=partial(has_root, "r")),
         ),
         "tenantId": TENANT,
     }

@@ -1,0 +1,22 @@
+"""Modifies and migrates running instances."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.camunda7.commands import Migrate, Modify
+    from flowplane_engine.node.gateway.own_protocol import Camunda7Call
+    from flowplane_engine.node.partitions.partition import Partition
+
+
+async def modify(partition: Partition, call: Camunda7Call, command: Modify) -> bytes:
+    """Follow a client's instructions."""
+    await partition.submit(partition.engine.follow_instructions, call.key, command.instructions)
+    return b""
+
+
+async def migrate(partition: Partition, call: Camunda7Call, command: Migrate) -> bytes:
+    """Migrate one instance, or only check that it can."""
+    await partition.submit(partition.engine.migrate_by_plan, call.key, command.plan, call.variables)
+    return b""
