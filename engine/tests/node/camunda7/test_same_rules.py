@@ -88,6 +88,15 @@ def test_the_reference_to_an_undeclared_error_is_its_code(api, name, code, expec
     assert list_topics(api, instance) == expected
 
 
+def test_the_timer_of_an_event_subprocess_belongs_to_its_start_event(api, name):
+    handler = node("subProcess", "handler", cycle("startEvent", "R/P1D"), triggeredByEvent="true")
+    api.deploy(line(check(name), beside=handler, process_id=name))
+
+    instance = api.start(name)
+
+    assert [len(api.get("job", processInstanceId=instance, activityId=it)) for it in ("timer", "handler")] == [1, 0]
+
+
 def test_a_start_event_whose_cycle_is_over_is_refused(api, name):
     file = model(name, trigger=tag("timerEventDefinition", tag("timeCycle", "R2/2020-01-01T06:00:00Z/P1Y")))
 

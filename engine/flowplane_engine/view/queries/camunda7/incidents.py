@@ -18,6 +18,7 @@ from flowplane_engine.view.queries.camunda7.filters import (
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, get_item, make_router
 from flowplane_engine.view.queries.camunda7.members import ID, MOMENT, filter_by, locate, pick, sort_by, suspension_of
 from flowplane_engine.view.queries.searches.operators import NUMBER
+from flowplane_engine.view.queries.searches.places import of_step
 from flowplane_engine.view.queries.searches.resource import column
 
 _ID: Final = column("n.key", ID)
@@ -55,6 +56,10 @@ _INCIDENTS: Final = Listing(
 )
 
 _JOB_PLACE: Final = locate("x.step", "x.instance", "x.owner")
+# The timer of an event subprocess belongs to its start event.
+_JOB_ACTIVITY: Final = of_step(
+    "sd.element_id", "iif(x.is_timer, (SELECT event_step FROM step_details WHERE id = x.step), x.step)"
+)
 _JOB: Final = {
     "id": column("x.key", ID),
     **pick(_JOB_PLACE, "processDefinitionId", "processDefinitionKey", "processInstanceId", "executionId"),
@@ -79,7 +84,7 @@ _JOBS: Final = Listing(
     filters={
         "jobId": equal(_JOB["id"]),
         "jobIds": among(_JOB["id"]),
-        **filter_by(_JOB_PLACE),
+        **filter_by(_JOB_PLACE | {"activityId": _JOB_ACTIVITY}),
         "processInstanceIds": among(_JOB["processInstanceId"]),
         **dict.fromkeys(("timers", "withRetriesLeft"), only("x.is_timer")),
         **dict.fromkeys(("messages", "withException", "noRetriesLeft"), only("NOT x.is_timer")),
