@@ -23,6 +23,7 @@ from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.support.timeouts import timeout_unless
+from flowplane_engine.view.actions.erasure.withholding import withhold
 from flowplane_engine.view.app import View
 from flowplane_engine.view.cell_parts import name_missing_cells
 from flowplane_engine.view.destinations.traces.export import find_tracing
@@ -78,6 +79,7 @@ class ViewProcess:
     def __init__(self, settings: messages.ViewSettings) -> None:
         self._settings = settings
         self._is_keeping_up = False
+        self._may_have_erased_data = True
         self._quiet_for = 0
 
     async def run(self, connection: socket.socket) -> None:
@@ -163,26 +165,33 @@ class ViewProcess:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._replicator.confirm(), PATIENCE_SECONDS)
         self._replicator.is_in_use = view.erasures.is_active = True
-        # Neither a client nor an export may see what a restore has brought back.
+        # This is usually short, so requests wait for it. After that time, those that could show the data are refused.
         with suppress(TimeoutError):
-            await asyncio.wait_for(view.erasures.wait_until_erased(), PATIENCE_SECONDS)
+            await asyncio.wait_for(self._wait_until_erased(view), PATIENCE_SECONDS)
         view.repairs.delete_unconfirmed()
         if self._progress.sealed_for:
             return
-        work = [view.repairs.run(), view.handover.run(), view.alerts.run(), view.erasures.lead()]
+        work = [view.repairs.run(), view.handover.run(), view.erasures.lead(), self._send_after_erasing(view)]
         if view.cells.is_first:
-            view.exports.begin_sending()
             work += [view.sources.run(), view.connectors.run(), view.sharing.run()]
-        else:
-            work.append(self._export_after_copy(view))
         self._is_active.set()
         await asyncio.gather(*work)
 
-    async def _export_after_copy(self, view: View) -> None:
-        """While this cell was down, an export may have been removed or paused, or some of its data erased."""
-        await view.sharing.wait_for_copy()
-        with suppress(TimeoutError):
-            await asyncio.wait_for(view.erasures.wait_for_copies(), PATIENCE_SECONDS)
+    async def _wait_until_erased(self, view: View) -> None:
+        if self._may_have_erased_data:
+            await view.erasures.wait_until_erased()
+            self._may_have_erased_data = False
+
+    async def _send_after_erasing(self, view: View) -> None:
+        """Neither an alert nor an export may pass on what a restore has brought back."""
+        await self._wait_until_erased(view)
+        await asyncio.gather(view.alerts.run(), self._begin_exports(view))
+
+    async def _begin_exports(self, view: View) -> None:
+        if not view.cells.is_first:
+            # While this cell was down, an export may have been removed or paused, or some of its data erased.
+            await view.sharing.wait_for_copy()
+            await view.erasures.wait_for_copies()
         if not self._progress.sealed_for:
             view.exports.begin_sending()
 
@@ -248,7 +257,7 @@ class ViewProcess:
         return messages.encode(await self._serve(request, self._follow(request.progress)))
 
     async def _find_duty(self, view: View) -> Duty:
-        if self._is_keeping_up or not self._is_active.is_set():
+        if self._is_keeping_up or self._may_have_erased_data or not self._is_active.is_set():
             return Duty(Obstacle.HISTORY)
         await view.connectors.refresh()
         view.exports.note_progress()
@@ -290,6 +299,8 @@ class ViewProcess:
                 await self._is_active.wait()
         except TimeoutError:
             return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=_NOT_SERVING, title="UNAVAILABLE")
+        if self._may_have_erased_data and (refusal := withhold(request)):
+            return refusal
         view = await self._started
         view.sender_keys.revoke_below(request.revoked_below_version)
         if is_read:

@@ -11,6 +11,7 @@ from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.view.client import ViewClient, find_view
+from tests.view.programs import with_view
 
 SLOW_VIEW = """
 from flowplane_engine.view.history.follower import Follower
@@ -36,23 +37,8 @@ NEVER_ACTIVE = """
 from flowplane_engine.view.process import ViewProcess
 ViewProcess._act = lambda *_: asyncio.Event().wait()
 """
-PROGRAM = """
-import sys
-from flowplane_engine.node.partitions import waiters
-from flowplane_engine.node.view_host import view_child
-waiters.MAX_YIELD_SECONDS = 10**9
-view_child.python_command = lambda module: [sys.executable, "-c", {!r}, module]
-from flowplane_engine.__main__ import main
-main()
-"""
 
 pytestmark = pytest.mark.faults
-
-
-def with_view(change):
-    """Return the program of a node whose view runs this code first."""
-    view = f"import asyncio, sys\ndel sys.argv[1]{change}from flowplane_engine.view.__main__ import main\nmain()"
-    return "-c", PROGRAM.format(view)
 
 
 @pytest.fixture

@@ -16,13 +16,13 @@ if TYPE_CHECKING:
 
 
 def hold_downloads(handlers: Handlers, view: AskView, may_have_erased_data: Callable[[], bool]) -> Handlers:
-    """Return handlers that wait for one answer of the view, which applies the erasures before it gives any."""
+    """Return handlers that wait until the view lists documents, which it does only after applying the erasures."""
     is_open = False
 
     async def find(name: str, request: Any) -> Any:
         nonlocal is_open
         if not is_open and may_have_erased_data():
-            await read_view_response(await view(ClientRequest("GET", "retention", b"", None)))
+            await read_view_response(await view(ClientRequest("GET", "documents?limit=1", b"", None)))
         is_open = True
         return await handlers[name](request)
 

@@ -134,7 +134,7 @@ def find_point(prefix, moment):
     return next((point for point in prefix.points() if point["taken_at"] >= moment.timestamp() * 1000), None)
 
 
-def restart(node, *options):
+def restart(node, *options, program=()):
     node.stop()
     node.options = options
-    node.start()
+    node.start(*program)

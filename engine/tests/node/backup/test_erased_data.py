@@ -13,11 +13,22 @@ from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import SCAN, result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
+from tests.view.programs import with_view
+from tests.view.receiver import Receiver
+from tests.view.settings import list_exported
 
 pytestmark = pytest.mark.timeout(600)
 
 KEY = "ann-canary@example.org"
 SEALING = {"FLOWPLANE_ENGINE_SEALING_KEYS": "x" * 40}
+SLOW_TO_ERASE = """
+import os
+from flowplane_engine.view import process
+from flowplane_engine.view.actions.erasure.erasures import Erasures
+process.PATIENCE_SECONDS = 0.1
+apply = Erasures.apply
+Erasures.apply = lambda self: apply(self) if os.path.exists({!r}) else asyncio.sleep(0)
+"""
 
 
 def fill(client):
@@ -161,3 +172,29 @@ def test_a_survivor_that_has_missed_an_erasure_repeats_it(tmp_path, prefix, monk
         assert [job["processInstanceKey"] for job in wait_until(lambda: client.take_jobs("pay"))] == [other]
         assert client.keys() == [other]
         assert [it["subject"] for it in client.ask("events")["items"]] == ["bob"]
+
+
+@pytest.mark.faults
+def test_a_history_that_is_slow_to_erase_again_shows_nothing_but_takes_its_cures(tmp_path, prefix, monkeypatch):
+    monkeypatch.setenv("SSL_CERT_FILE", str((receiver := Receiver(tmp_path)).certificate))
+    options = "--view", "yes", "--webhook-networks", "127.0.0.0/8", *prefix.options
+    with receiver, NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port) as client:
+        other = fill(client)
+        assert back_up(node, 1) == "done"
+        erase(client)
+        wait_until(lambda: client.keys() == [other])
+        program = with_view(SLOW_TO_ERASE.format(str(tmp_path / "may-erase")))
+
+        restart(node, *options, "--data-epoch", "1", "--restore-from", f"{prefix.name}/1", program=program)
+
+        wait_until(lambda: client.request("PATCH", "retention", json={"completed_days": 1}).is_success)
+        export = {"kind": "events", "destination": {"url": receiver.url("/export")}}
+        result_of(client.request("POST", "exports", json=export))
+        assert "removed erased data" in client.request("GET", "instances").text
+        assert client.http.post("process-instances/search", json={}).status_code == 503
+        assert client.http.get("documents/kept").status_code == 503
+        later = client.start()
+        (tmp_path / "may-erase").touch()
+        wait_until(lambda: list_exported(receiver))
+        assert client.keys() == [later, other]
+        assert not any(b"canary" in request.body for request in receiver.requests)

@@ -42,6 +42,8 @@ _REPLICATION_SECONDS: Final = 1.5
 _MAX_PAUSE_SECONDS: Final = 60.0
 # The view answers nothing while it rewrites its files, so it then rests this many times as long.
 _REST_FACTOR: Final = 5
+# Precedes a mark whose rows are deleted, although the files may not be rewritten yet.
+_ROWS_ONLY: Final = "rows:"
 _NOT_REWRITTEN: Final = (
     "The rows are deleted, but the history cannot rewrite its files yet. It needs twice their size in free disk space."
 )
@@ -195,9 +197,10 @@ class Erasures:
     async def wait_until_erased(self) -> None:
         """Return when the engine has also given up the running instances and messages that `prepare` has left."""
         self._collector.open_id = ""
-        erasures = self.list_with_restored()
-        if erasures and not self._is_applied(self._make_mark(erasures)):
-            await self._has_erased.wait()
+        while (erasures := self.list_with_restored()) and not self._are_rows_gone(self._make_mark(erasures)):
+            self._has_erased.clear()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._has_erased.wait(), _INTERVAL_SECONDS)
 
     async def wait_for_copies(self) -> None:
         """Return when the rows are gone that the first cell's erasures name."""
@@ -230,6 +233,7 @@ class Erasures:
             self._database.execute("DELETE FROM applied_erasures")
             if not await self._erase(erasures):
                 return
+            self._database.execute("REPLACE INTO applied_erasures VALUES (1, ?)", (_ROWS_ONLY + mark,))
             # A long rewrite may cost this view its role. Its successor must have learned of the deletion by then.
             self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
         self._erased_mark = mark
@@ -267,6 +271,9 @@ class Erasures:
 
     def _is_applied(self, mark: str) -> bool:
         return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
+
+    def _are_rows_gone(self, mark: str) -> bool:
+        return self._is_applied(mark) or self._is_applied(_ROWS_ONLY + mark)
 
     async def _erase(self, erasures: list[Erasure]) -> bool:
         search = Search(erasures, self._key_sources)

@@ -102,11 +102,11 @@ class Search:
         root = "coalesce(root, key)"
         of_instance = "CROSS JOIN instances ON key = instance"
         if self._has_roots:
-            for rows in _scan(
-                database, "key", f"{root}, {_START.format('coalesce(i.root, i.key)')} FROM instances i WHERE 1"
-            ):
+            query = """coalesce(i.root, i.key), top.started_at, top.is_partial FROM instances i
+                LEFT JOIN instances top ON top.key = coalesce(i.root, i.key) WHERE 1"""
+            for rows in _scan(database, "i.key", query):
                 # An erasure has a called instance's own key if the view no longer knew its caller.
-                yield [key for own, key, time in rows if any(self.names(it, time) for it in {own, key})]
+                yield [key for own, key, *start in rows if any(self._names_root(it, *start) for it in {own, key})]
         query = f"{root}, id, started_at FROM business_ids {of_instance} WHERE {self._may_match('id')}"
         for rows in _scan(database, "instance", query):
             yield [key for _, key, text, time in rows if self.names(text, time)]
@@ -121,6 +121,14 @@ class Search:
                 ON (instance, scope, name) = (key, key, ?) WHERE process_id = ? AND {self._may_match(select_value())}"""
             for rows in _scan(database, "key", query, (name, process_id)):
                 yield [key for _, key, it, time in rows if self.names(find_key(it, members), time, (process_id, path))]
+
+    def _names_root(self, key: int, started_at: int | None, is_partial: int | None) -> bool:
+        """A partial instance may have a snapshot's time as its start. So that can prove a match, but no difference."""
+        if is_partial:
+            digests = [make_digest(secret, key) for secret in self._secrets]
+            starts = {it.roots.get(digest) for digest in digests for it in self._by_digest.get(digest, ())}
+            started_at = started_at if started_at in starts else None
+        return self.names(key, started_at or 0)
 
     def find_deleted(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of the instances and evaluations that clients have deleted."""

@@ -118,7 +118,8 @@ def test_a_key_without_a_known_start_erases_only_in_its_own_clusters_data(scenar
     def restore(source):
         clear_tables(scenario.database)
         Projection(scenario.database).store_batches([StoredBatch(scenario.now, scenario.log)], scenario.position)
-        scenario.database.execute("UPDATE instances SET is_partial = ?", (unknown == "restored",))
+        if unknown == "restored":
+            scenario.database.execute("UPDATE instances SET is_partial = 1, started_at = started_at + 1")
         scenario.view.settings = replace(
             scenario.view.settings, key_sources=frozenset({source, source.partition("/")[0]})
         )
@@ -392,3 +393,24 @@ def test_an_erasure_deletes_the_saved_views_that_quote_its_key(scenario):
         scenario.ask("saved-views", method="POST", body={"page": "jobs", "name": name, "query": f"filter={value}"})
     erase(scenario, business_key=ANN)
     assert [it["name"] for it in scenario.ask("saved-views")["items"]] == ["Other"]
+
+
+def test_a_gap_after_its_start_does_not_hide_an_erased_instance_in_another_clusters_data(scenario):
+    erase(scenario, instances=[run(scenario)])
+    clear_tables(scenario.database)
+    Projection(scenario.database).store_batches([StoredBatch(scenario.now, scenario.log)], scenario.position)
+    scenario.database.execute("UPDATE instances SET is_partial = 1")
+    scenario.view.settings = replace(scenario.view.settings, key_sources=frozenset({"other"}))
+    scenario.restart()
+
+    apply(scenario)
+
+    assert scenario.keys() == []
+
+
+def test_a_view_that_only_has_its_files_to_rewrite_withholds_nothing_after_a_restart(scenario):
+    erase(scenario, instances=[run(scenario)])
+
+    scenario.restart()
+
+    asyncio.run(asyncio.wait_for(scenario.view.erasures.wait_until_erased(), 5))
