@@ -463,6 +463,10 @@ class Engine:
         self._execution.run()
         return versions
 
+    def find_process(self, process_id: str, process_key: int) -> Process:
+        """Return a version by its key, or else the latest one. Raises `CommandRejected`."""
+        return self._deployments.find_process(process_id, -1, process_key)
+
     def plan_deployment(self, read: list[tuple[str, Model]], max_format: int = LATEST_FORMAT) -> DeploymentPlan:
         """Refuse as `deploy` would, but change nothing."""
         return self._deployments.plan(read, max_format)

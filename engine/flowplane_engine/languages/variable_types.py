@@ -27,6 +27,7 @@ _PATTERNS: Final = {
     "Boolean": re.compile(rb"true|false"),
     "Double": re.compile(rb'-?\d|"(NaN|-?Infinity)"'),
     "Date": re.compile(rb'"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[-+]\d\d:?\d\d)"'),
+    "File": re.compile(rb'\{.*"camunda\.document\.type"', re.DOTALL),
     "Null": re.compile(rb"null"),
 }
 _decode_types = msgspec.json.Decoder(dict[str, str]).decode

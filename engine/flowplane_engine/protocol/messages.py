@@ -198,6 +198,7 @@ class Progress(msgspec.Struct, tag="Progress"):
         has_changes: this cell's partitions have entries of the change log.
         cluster_variables: None if the view has them already.
         earlier_visits: the workers from the time before the view's start.
+        document_share: how much of their quota the documents take, from 0 to 1.
         history_limit_bytes: replaces a lower `max_bytes` of the view's settings.
     """
 
@@ -209,6 +210,7 @@ class Progress(msgspec.Struct, tag="Progress"):
     shortages: dict[str, list[int]] = {}
     use: ResourceUse | None = None
     paused: tuple[str, ...] = ()
+    document_share: float = 0.0
     stopped: dict[int, str] = {}
     events: Head | None = Head()
     is_active: bool = True

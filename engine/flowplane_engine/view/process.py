@@ -24,6 +24,7 @@ from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.support.timeouts import timeout_unless
 from flowplane_engine.view.actions.erasure.withholding import withhold
+from flowplane_engine.view.actions.file_variables import sweep_files
 from flowplane_engine.view.app import View
 from flowplane_engine.view.cell_parts import name_missing_cells
 from flowplane_engine.view.destinations.traces.export import find_tracing
@@ -173,7 +174,7 @@ class ViewProcess:
             return
         work = [view.repairs.run(), view.handover.run(), view.erasures.lead(), self._send_after_erasing(view)]
         if view.cells.is_first:
-            work += [view.sources.run(), view.connectors.run(), view.sharing.run()]
+            work += [view.sources.run(), view.connectors.run(), view.sharing.run(), sweep_files(view)]
         self._is_active.set()
         await asyncio.gather(*work)
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.routes.table import RouteTable
+from flowplane_engine.view.actions import file_variables
 from flowplane_engine.view.actions.erasure import drafting as erasure_drafting
 from flowplane_engine.view.actions.erasure import routes as erasure
 from flowplane_engine.view.actions.manual import events as sent_events
@@ -98,6 +99,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     saved_views.route,
     attachments.route,
     attachments.cell_route,
+    file_variables.cell_route,
     events.route,
     repairs.route,
     selection.route,

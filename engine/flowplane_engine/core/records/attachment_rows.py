@@ -10,6 +10,8 @@ import msgspec
 REFERENCE_MARK: Final = "camunda.document.type"
 # The id of a deployment's file is this and the hash of its content. No client can upload or delete such an attachment.
 DEPLOYED_PREFIX: Final = "flowplane-deployed-"
+# An attachment whose id begins with this is the content of a File variable, and is deleted after its instances.
+VARIABLE_PREFIX: Final = "flowplane-variable-"
 # One command writes one piece, so that other commands never wait for a whole file.
 PIECE_BYTES: Final = 256 * 1024
 # An upload whose node has failed gives its share of the quota back after this time.

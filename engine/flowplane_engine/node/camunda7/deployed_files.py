@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from http import HTTPStatus
 from mimetypes import guess_type
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -90,11 +91,21 @@ async def read_file(cluster: Cluster, file: DeployedFile) -> bytes:
     return await read_content(cluster.handlers, found.attachment)
 
 
-async def find_file(cluster: Cluster, version: int, name: str) -> DeployedFile:
-    """Return a file that was deployed together with a version. Raises `Refused`."""
+def name_form_file(form_key: str) -> str:
+    """Return the file that a key such as "embedded:deployment:a.html" names, or ""."""
+    found = re.fullmatch("(?:embedded:|camunda-forms:)?deployment:(.+)", form_key)
+    return found[1] if found else ""
+
+
+async def download_form(cluster: Cluster, version: int, form_key: str) -> HttpResponse:
+    """Return the form that was deployed together with a version. Raises `Refused`."""
+    name = name_form_file(form_key)
+    if not name:
+        raise Refused(f"The form key {form_key[:200]!r} names no deployed file.")
     for file in (await read_deployment(cluster, version, of_version=True)).files.values():
         if file.name == name:
-            return file
+            media_type = "application/json" if name.endswith(".form") else ANY_TYPE
+            return describe_download(await read_file(cluster, file), name, media_type)
     raise Refused(f"The deployment of this definition has no file {name[:200]!r}.", HTTPStatus.NOT_FOUND)
 
 

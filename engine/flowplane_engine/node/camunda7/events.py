@@ -11,7 +11,7 @@ import msgspec
 
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.camunda7.instances import BusinessKey
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router, to_stored
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import Deliver, Start
 from flowplane_engine.node.gateway.protocol import gateway
@@ -58,10 +58,10 @@ class _SignalBody(Body):
 class _Correlation:
     """One message on its way. It is never buffered, but with `all`, a suspended receiver keeps it."""
 
-    def __init__(self, cluster: Cluster, body: _MessageBody) -> None:
+    def __init__(self, cluster: Cluster, body: _MessageBody, variables: bytes) -> None:
         self._cluster = cluster
         self._body = body
-        self._variables = to_stored(body.process_variables)
+        self._variables = variables
 
     async def send_to_one(self) -> list[Json]:
         """A waiting instance goes before a start event."""
@@ -194,7 +194,7 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
             raise Refused("variablesInResultEnabled needs resultEnabled.")
     if body.tenant_id is not None and body.without_tenant_id:
         raise Refused("Give either tenantId or withoutTenantId.")
-    correlation = _Correlation(request.cluster, body)
+    correlation = _Correlation(request.cluster, body, await request.store(body.process_variables))
     if body.all:
         results = await correlation.send_to_all()
     else:
@@ -207,6 +207,7 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
 @route("POST", "/signal")
 async def _broadcast(request: Camunda7Request) -> None:
     body = request.read(_SignalBody)
-    signal = gateway.BroadcastSignalRequest(signalName=body.name, variables=to_stored(body.variables).decode())
+    variables = await request.store(body.variables)
+    signal = gateway.BroadcastSignalRequest(signalName=body.name, variables=variables.decode())
     if await selects_tenant(request.cluster, body.tenant_id, without_tenant=body.without_tenant_id):
         await request.call("BroadcastSignal", signal)

@@ -11,7 +11,7 @@ from flowplane_engine.core.commands.external_tasks import ExternalAction, Extern
 from flowplane_engine.core.commands.jobs import MAX_WORKER_NAME_LENGTH
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.node.camunda7.polling import Poll
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object, to_stored
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, read_object
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.camunda7.commands import Fetch, Lock, ReadErrorDetails, Report
@@ -166,7 +166,10 @@ def _make_fetch(topic: _Topic, worker: str, limit: int) -> Fetch:
 async def _complete(request: Camunda7Request) -> None:
     body = request.read(_CompletionBody)
     work = ExternalWork(
-        ExternalAction.COMPLETE, body.worker, to_stored(body.variables), to_stored(body.local_variables)
+        ExternalAction.COMPLETE,
+        body.worker,
+        await request.store(body.variables),
+        await request.store(body.local_variables),
     )
     await request.cluster.run(request.key, Report(work))
 
@@ -177,8 +180,8 @@ async def _fail(request: Camunda7Request) -> None:
     work = ExternalWork(
         ExternalAction.FAIL,
         body.worker,
-        to_stored(body.variables),
-        to_stored(body.local_variables),
+        await request.store(body.variables),
+        await request.store(body.local_variables),
         retries=body.retries,
         duration_ms=limit_duration(body.retry_timeout),
         message=body.error_message,
@@ -192,7 +195,7 @@ async def _throw_error(request: Camunda7Request) -> None:
     body = request.read(_ErrorBody)
     code = str(body.error_code)
     work = ExternalWork(
-        ExternalAction.THROW, body.worker, to_stored(body.variables), code=code, message=body.error_message
+        ExternalAction.THROW, body.worker, await request.store(body.variables), code=code, message=body.error_message
     )
     await request.cluster.run(request.key, Report(work))
 

@@ -13,7 +13,7 @@ from flowplane_engine.languages.feel import due_time
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
 from flowplane_engine.node.camunda7.former_ids import find_keys
 from flowplane_engine.node.camunda7.instructions import SkippingBody, add_start_instructions
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, to_stored
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import Start
 from flowplane_engine.node.gateway.own_protocol import Lookup, SuspensionChange, TimerChange
@@ -22,7 +22,7 @@ from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope, require_any
-from flowplane_engine.protocol.routes.declaration import FIRST_SUSPENSIONS
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS, FIRST_SUSPENSIONS
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
 
 BusinessKey: TypeAlias = Annotated[str, msgspec.Meta(max_length=1000)] | int
@@ -73,8 +73,26 @@ async def _start(request: Camunda7Request, process_id: str, process_key: int) ->
     body = request.read(_StartBody)
     start = Start(process_id, process_key, str(body.business_key), body.with_variables_in_return)
     if body.start_instructions or body.skip_custom_listeners or body.skip_io_mappings:
-        add_start_instructions(request.cluster, start, body.start_instructions, body)
-    return await request.cluster.run(0, start, to_stored(body.variables))
+        await add_start_instructions(request, start, body.start_instructions, body)
+    return await request.cluster.run(0, start, await request.store(body.variables))
+
+
+@route("POST", "/process-definition/key/{name}/submit-form", since=FIRST_APPLICATIONS)
+async def _submit_latest(request: Camunda7Request) -> bytes:
+    return await _submit_form(request, request.names[0], 0)
+
+
+@route("POST", "/process-definition/{id}/submit-form", since=FIRST_APPLICATIONS)
+async def _submit_version(request: Camunda7Request) -> bytes:
+    return await _submit_form(request, "", request.key)
+
+
+async def _submit_form(request: Camunda7Request, process_id: str, process_key: int) -> bytes:
+    """As in Camunda 7, a submission follows no start instructions and returns no variables."""
+    request.cluster.check_release()
+    body = request.read(_StartBody)
+    start = Start(process_id, process_key, str(body.business_key), returns_variables=False, is_from_form=True)
+    return await request.cluster.run(0, start, await request.store(body.variables))
 
 
 # A cancellation never runs output mappings, which is what `skipIoMappings` asks for.

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.core.commands.instructions.request import Instruction, Instructions, InstructionType
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, make_router, read_object, to_stored
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, make_router, read_object
 from flowplane_engine.node.gateway.camunda7.commands import Modify, Start
 from flowplane_engine.protocol.camunda7.variables import TypedValue
 from flowplane_engine.protocol.refusals import Refused
@@ -47,26 +47,30 @@ class _ModificationBody(SkippingBody):
     annotation: str = ""
 
 
-def add_start_instructions(cluster: Cluster, start: Start, contents: list[msgspec.Raw], options: SkippingBody) -> None:
+async def add_start_instructions(
+    request: Camunda7Request, start: Start, contents: list[msgspec.Raw], options: SkippingBody
+) -> None:
     """Give a command its request's instructions. Raises `Refused`."""
     if not contents:
         raise Refused("skipCustomListeners and skipIoMappings need startInstructions.")
-    start.instructions = _read_instructions(contents, options)
+    start.instructions = await _read_instructions(request, contents, options)
     if any(it.type is InstructionType.CANCEL for it in start.instructions.items):
         raise Refused("A start instruction cannot cancel anything.")
     start.start_at = start.instructions.list_plain_starts()
     if not start.start_at:
-        cluster.check_release()
+        request.cluster.check_release()
 
 
-def _read_instructions(contents: list[msgspec.Raw], options: SkippingBody) -> Instructions:
+async def _read_instructions(
+    request: Camunda7Request, contents: list[msgspec.Raw], options: SkippingBody
+) -> Instructions:
     if len(contents) > _MAX_INSTRUCTIONS:
         raise Refused(f"A request has at most {_MAX_INSTRUCTIONS} instructions.")
-    items = [_read_instruction(read_object(bytes(content), _InstructionBody)) for content in contents]
+    items = [await _read_instruction(request, read_object(bytes(content), _InstructionBody)) for content in contents]
     return Instructions(items, options.skip_custom_listeners, options.skip_io_mappings)
 
 
-def _read_instruction(body: _InstructionBody) -> Instruction:
+async def _read_instruction(request: Camunda7Request, body: _InstructionBody) -> Instruction:
     if body.type is InstructionType.CANCEL:
         if bool(body.activity_id) == bool(body.activity_instance_id) or body.variables:
             raise Refused("An instruction to cancel needs either activityId or activityInstanceId, and no variables.")
@@ -78,8 +82,8 @@ def _read_instruction(body: _InstructionBody) -> Instruction:
         target_id = body.transition_id
     if not target_id:
         raise Refused(f"The instruction {body.type} needs its {member}.")
-    shared = to_stored({name: variable for name, variable in body.variables.items() if not variable.local})
-    local = to_stored({name: variable for name, variable in body.variables.items() if variable.local})
+    shared = await request.store({name: variable for name, variable in body.variables.items() if not variable.local})
+    local = await request.store({name: variable for name, variable in body.variables.items() if variable.local})
     return Instruction(body.type, target_id, body.ancestor_activity_instance_id, shared, local)
 
 
@@ -87,4 +91,4 @@ def _read_instruction(body: _InstructionBody) -> Instruction:
 async def _modify(request: Camunda7Request) -> None:
     body = request.read(_ModificationBody)
     request.cluster.check_release()
-    await request.cluster.run(request.key, Modify(_read_instructions(body.instructions, body)))
+    await request.cluster.run(request.key, Modify(await _read_instructions(request, body.instructions, body)))

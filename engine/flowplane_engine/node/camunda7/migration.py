@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from flowplane_engine.core.migration.migrator import ExactPlan
 from flowplane_engine.core.migration.plans import PlanInstruction, Planner
 from flowplane_engine.languages.bpmn.camunda7.activity_types import LOOP_SUFFIX
+from flowplane_engine.node.camunda7.files import is_file
 from flowplane_engine.node.camunda7.former_ids import find_definition_key, find_keys
 from flowplane_engine.node.camunda7.instructions import SkippingBody
 from flowplane_engine.node.camunda7.request import (
@@ -95,7 +96,7 @@ async def _generate(request: Camunda7Request) -> Json:
 @route("POST", "/migration/validate", since=FIRST_APPLICATIONS)
 async def _validate(request: Camunda7Request) -> Json:
     body = request.read(_PlanBody)
-    to_stored(body.variables)
+    to_stored({name: variable for name, variable in body.variables.items() if not is_file(variable)})
     return await _make_report(*await _find_versions(request.cluster, body), body.list_instructions())
 
 
@@ -107,7 +108,7 @@ async def _execute(request: Camunda7Request) -> HttpResponse | None:
     body = request.read(_ExecutionBody)
     given = read_object(bytes(body.migration_plan), _PlanBody)
     instructions = given.list_instructions()
-    variables = to_stored(given.variables)
+    variables = await request.store(given.variables)
     source, target = await _find_versions(cluster, given)
     report = await _make_report(source, target, instructions)
     if report["instructionReports"]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import codecs
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
@@ -13,6 +13,7 @@ import msgspec
 
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.languages.variable_json import NO_VARIABLES, split
+from flowplane_engine.node.camunda7.files import is_file, store_files
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.camunda7.commands import Command, Start
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
@@ -94,6 +95,8 @@ class Camunda7Request:
     parameters: dict[str, str]
     scopes: frozenset[str] | None
     content: bytes
+    # The ids of the documents that hold its File variables.
+    uploads: list[str] = field(default_factory=list)
 
     @property
     def key(self) -> int:
@@ -106,6 +109,13 @@ class Camunda7Request:
     def read(self, kind: type[_Body]) -> _Body:
         """Return the JSON body. Raises `Refused`."""
         return read_object(self.content, kind)
+
+    async def store(self, variables: Variables) -> bytes:
+        """Like `to_stored`, but first store the files among the variables as documents."""
+        if any(map(is_file, variables.values())):
+            self.cluster.check_release()
+            variables = await store_files(self.cluster.handlers, variables, self.uploads)
+        return to_stored(variables)
 
     def read_flag(self, name: str, *, default: bool = False) -> bool:
         """Return a query parameter that is true or false. Raises `Refused`."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import cache, partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -19,16 +20,19 @@ from flowplane_engine.node.camunda7 import (
     instances,
     instructions,
     migration,
+    start_forms,
     tasks,
     variables,
 )
+from flowplane_engine.node.camunda7.files import discard_files
 from flowplane_engine.node.camunda7.former_ids import find_definition_key, find_keys
 from flowplane_engine.node.camunda7.request import Camunda7Request, Cluster
 from flowplane_engine.node.camunda7.tenants import list_tenant_routes
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
+from flowplane_engine.node.rest.attachments import TRANSFERS_AT_ONCE
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access, read_parameters
-from flowplane_engine.node.server.http import HttpResponse, describe_refusal
+from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
@@ -45,6 +49,7 @@ _ROUTERS: Final = (
     definitions.route,
     deployments.route,
     deletions.route,
+    start_forms.route,
     instances.route,
     instructions.route,
     migration.route,
@@ -55,6 +60,8 @@ _ROUTERS: Final = (
 )
 # In the place of an id, these words name operations that the engine lacks.
 _OPERATIONS: Final = frozenset({"key", "registered", "report", "statistics", "topic-names"})
+# Some clients send an empty JSON object with a download.
+_MAX_UNUSED_BODY_BYTES: Final = 1024
 _NO_CONTENT: Final = HttpResponse(HTTPStatus.NO_CONTENT)
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Camunda 7 routes" lists the operations that it has, and those it lacks.'
 
@@ -92,6 +99,7 @@ class Camunda7Service:
         """`authorize` checks the authorization header; None allows all."""
         self._cluster = cluster
         self._authorize = authorize
+        self._transfers = asyncio.Semaphore(TRANSFERS_AT_ONCE)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
@@ -106,7 +114,14 @@ class Camunda7Service:
         query = head.target.partition("?")[2]
         if query and found.route.process is Process.NODE:
             parameters = read_parameters(query, found.route.parameters)
-        return partial(self._respond, found, head, parameters, scopes)
+        respond = partial(self._respond, found, head, parameters, scopes)
+        if found.route.is_transfer:
+            return FileResponder(partial(self._transfer, respond), found.route.max_body_bytes or _MAX_UNUSED_BODY_BYTES)
+        return respond
+
+    async def _transfer(self, respond: Responder, content: bytes) -> HttpResponse:
+        async with self._transfers:
+            return await respond(content)
 
     async def _respond(
         self,
@@ -123,7 +138,10 @@ class Camunda7Service:
                 return _describe_result(await _handle_former_id(found.route, request))
             return _describe_result(await found.route.handler(request))
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            return describe_refusal(describe_error(error, found.route.name), head.target)
+            refusal = describe_error(error, found.route.name)
+            if request.uploads and refusal.status < HTTPStatus.INTERNAL_SERVER_ERROR and not refusal.is_partly_done:
+                await discard_files(self._cluster.handlers, request.uploads)
+            return describe_refusal(refusal, head.target)
 
 
 async def _handle_former_id(route: Route[Camunda7Request], request: Camunda7Request) -> object:

@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, to_stored
+from flowplane_engine.node.camunda7.deployed_files import download_form, name_form_file
+from flowplane_engine.node.camunda7.former_ids import find_definition_key
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.gateway.camunda7.commands import CompleteTask, ReadVariables
 from flowplane_engine.node.gateway.own_protocol import Found, Lookup, UserTaskChange
 from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 
@@ -62,7 +65,7 @@ async def _assign(request: Camunda7Request) -> None:
 async def _complete(request: Camunda7Request, *, is_from_form: bool = False) -> bytes:
     body = request.read(_CompletionBody)
     completion = CompleteTask(body.with_variables_in_return, is_from_form)
-    return await request.cluster.run(request.key, completion, to_stored(body.variables))
+    return await request.cluster.run(request.key, completion, await request.store(body.variables))
 
 
 @route("POST", "/task/{id}/submit-form")
@@ -76,10 +79,14 @@ async def _get_form(request: Camunda7Request) -> Json:
     return {"key": task["formKey"], "camundaFormRef": task["camundaFormRef"], "contextPath": None}
 
 
-@route("GET", "/task/{id}/deployed-form", scopes=_READERS)
-async def _get_deployed_form(request: Camunda7Request) -> bytes:
+@route("GET", "/task/{id}/deployed-form", scopes=_READERS, is_transfer=True)
+async def _get_deployed_form(request: Camunda7Request) -> bytes | HttpResponse:
     found: Found = await request.call("GetUserTaskForm", Lookup(request.key))
     if not found.content:
+        task = await request.cluster.read_view("GET /task/{id}", request.names[0])
+        if name_form_file(task["formKey"] or ""):
+            version = await find_definition_key(request.cluster, task["processDefinitionId"])
+            return await download_form(request.cluster, version, task["formKey"])
         raise Refused(f"The task {request.key} refers to no deployed form.", HTTPStatus.NOT_FOUND)
     return str(msgspec.json.decode(found.content)["schema"]).encode()
 

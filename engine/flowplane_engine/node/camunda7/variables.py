@@ -8,14 +8,26 @@ from typing import Any, Final
 
 import msgspec
 
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.languages.variable_json import split
-from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router, to_stored
+from flowplane_engine.node.camunda7.files import download_variable, upload_file
+from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.gateway.camunda7.commands import ReadVariables, WriteVariables
+from flowplane_engine.node.rest.attachment_forms import ANY_TYPE
+from flowplane_engine.node.rest.attachments import MAX_ATTACHMENT_BYTES
+from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.camunda7.variables import TypedValue
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+from flowplane_engine.protocol.routes.table import KEY_PATTERN
+from flowplane_engine.protocol.spreading import VARIABLE_PATH
+from flowplane_engine.support.form_data import read_parts
 
 _NULL: Final = msgspec.Raw(b"null")
+_TRANSFER: Final[dict[str, Any]] = {"since": FIRST_APPLICATIONS, "is_transfer": True}
+_MAX_UPLOAD_BYTES: Final = MAX_ATTACHMENT_BYTES + MEGABYTE
+_HOW_TO_SEND: Final = "Send multipart/form-data, as `curl -F data=@scan.pdf -F valueType=File` does."
 
 route = make_router()
 
@@ -51,13 +63,45 @@ async def _set_several(request: Camunda7Request, *, of_task: bool, is_local: boo
     body = request.read(_ChangesBody)
     if body.deletions:
         raise Refused("This engine cannot delete a variable. Set it to null instead. Nothing was changed.")
-    await request.cluster.run(request.key, WriteVariables(of_task, is_local), to_stored(body.modifications))
+    await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store(body.modifications))
 
 
 async def _set_one(request: Camunda7Request, *, of_task: bool, is_local: bool) -> None:
     body = request.read(_ValueBody)
     variables = {request.names[1]: TypedValue(body.value, body.type, body.value_info)}
-    await request.cluster.run(request.key, WriteVariables(of_task, is_local), to_stored(variables))
+    await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store(variables))
+
+
+async def _download(request: Camunda7Request, *, of_task: bool, is_local: bool) -> HttpResponse:
+    """Workers ask their task's execution for its local file, and in Camunda 7 that is often the process instance."""
+    request.cluster.check_release()
+    name = request.names[1]
+    command = ReadVariables(of_task, is_local and of_task, deserializes=False, names=(name,), is_raw=True)
+    found = split(await request.cluster.run(request.key, command))
+    if name not in found:
+        raise Refused(f"There is no variable {name[:100]!r} here.", HTTPStatus.NOT_FOUND)
+    return await download_variable(request.cluster.handlers, name, bytes(found[name]))
+
+
+@route("GET", "/variable-instance/{id}/data", scopes=(Scope.READ_INSTANCES,), **_TRANSFER)
+@route("GET", "/history/variable-instance/{id}/data", scopes=(Scope.READ_INSTANCES,), **_TRANSFER)
+async def _download_by_id(request: Camunda7Request) -> HttpResponse:
+    if not KEY_PATTERN.fullmatch(request.names[0]):
+        raise Refused(f"No variable has the id {request.names[0][:100]!r}.", HTTPStatus.NOT_FOUND)
+    variable = await request.cluster.read_view(f"GET {VARIABLE_PATH}", request.names[0])
+    return await download_variable(request.cluster.handlers, variable["name"], variable["value"].encode())
+
+
+async def _upload(request: Camunda7Request, *, of_task: bool, is_local: bool) -> None:
+    request.cluster.check_release()
+    parts = {it[0].name: it for it in read_parts(request.head.content_type, request.content, _HOW_TO_SEND, Refused)}
+    if "data" not in parts or "valueType" not in parts or bytes(parts["valueType"][1]).lower() != b"file":
+        raise Refused(_HOW_TO_SEND)
+    name = request.names[1]
+    part, content = parts["data"]
+    value_info = {"filename": part.filename, "mimeType": part.content_type or ANY_TYPE}
+    file = await upload_file(request.cluster.handlers, name, content, value_info, request.uploads)
+    await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store({name: file}))
 
 
 def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:
@@ -71,6 +115,14 @@ def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:
     route.add("GET", f"{path}/{{name}}", partial(_get_one, **place), scopes=readers, parameters=("deserializeValue",))
     route.add("POST", path, partial(_set_several, **place), scopes=writers)
     route.add("PUT", f"{path}/{{name}}", partial(_set_one, **place), scopes=writers)
+    data_path = f"{path}/{{name}}/data"
+    if not of_task:
+        # A fetched task names its files, but lacks their content.
+        readers += (Scope.WORK_JOBS,)
+    route.add("GET", data_path, partial(_download, **place), scopes=readers, **_TRANSFER)
+    route.add(
+        "POST", data_path, partial(_upload, **place), scopes=writers, max_body_bytes=_MAX_UPLOAD_BYTES, **_TRANSFER
+    )
 
 
 _add_routes("/process-instance/{id}/variables", of_task=False, is_local=False)

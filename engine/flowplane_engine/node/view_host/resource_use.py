@@ -77,6 +77,13 @@ class ResourceMeter:
             names += report.facts.get(_SHORTAGES_FACT, b"").decode().split(",")
         return list(dict.fromkeys(filter(None, names)))
 
+    def measure_document_share(self) -> float:
+        """Return how much of their quota the documents take, by their number or by their size."""
+        first = self._node.first_replica
+        limits = first.partition.memory_limits.find_limits(first.state.controls)
+        stored = first.state.attachments
+        return max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE)
+
     def list_shortages(self) -> dict[str, list[int]]:
         """Return the nodes that have each shortage. A nearly full quota affects the whole cell, and has no nodes."""
         shortages: dict[str, list[int]] = {}
@@ -85,11 +92,7 @@ class ResourceMeter:
                 shortages.setdefault(member.shortage, []).append(member.node_id)
         first = self._node.first_replica
         limits = first.partition.memory_limits.find_limits(first.state.controls)
-        stored = first.state.attachments
-        if (
-            max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE)
-            >= _NEARLY_FULL_SHARE
-        ):
+        if self.measure_document_share() >= _NEARLY_FULL_SHARE:
             shortages[ATTACHMENT_QUOTA] = []
         quota = limits.message_megabytes * MEGABYTE
         if sum(state.messages.unreceived_bytes for state in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:

@@ -334,6 +334,7 @@ class ViewChild:
         else:
             progress.use = None
         progress.common_format = node.find_common_format()
+        progress.document_share = resources.measure_document_share()
         progress.paused = states[0].controls.paused
         progress.paused_types = tuple(name for name, it in states[0].job_shares.own.items() if it.grant.limit.is_paused)
         progress.starved = self.reached_limits.list_starved(progress.now)

@@ -36,6 +36,18 @@ def read_documentation(xml: document.XmlElement) -> str | None:
     return "\n\n".join((child.text or "").strip() for child in document.children(xml, "documentation")) or None
 
 
+def describe_start_form(content: bytes, start_id: str) -> Json:
+    """Parse a deployed file, and name the form of one of its start events."""
+    form: Json = {"key": None, "camundaFormRef": None, "contextPath": None}
+    for start in document.descendants(document.parse_xml(content), "startEvent"):
+        if document.attribute(start, "id") == start_id:
+            form["key"] = read_setting(start, "formKey") or None
+            if form_id := read_setting(start, "formRef"):
+                binding = read_setting(start, "formRefBinding") or "latest"
+                form["camundaFormRef"] = {"key": form_id, "binding": binding, "version": None}
+    return form
+
+
 def find_diagram(definition: Json, file_names: Container[str]) -> str | None:
     """Return the image that is named after a definition's file, such as order.png or order.KEY.png for order.bpmn."""
     stem = re.sub(r"bpmn(20\.xml)?$", "", definition["resource"] or "")

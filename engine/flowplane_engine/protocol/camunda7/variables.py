@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
 from flowplane_engine.languages.juel import type_of
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 from flowplane_engine.languages.variable_types import attach_types, fits_type
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.protocol.types import Json
 
-_TYPES: Final = ("String", "Boolean", "Integer", "Short", "Long", "Double", "Date", "Json", "Object", "Null")
+_TYPES: Final = ("String", "Boolean", "Integer", "Short", "Long", "Double", "Date", "Json", "Object", "File", "Null")
 # A value that fits one of these is stored as it came.
 _SIMPLE_TYPES: Final = frozenset({"String", "Boolean", "Integer", "Short", "Long"})
 _JSON_FORMAT: Final = "application/json"
@@ -34,6 +35,39 @@ class TypedValue(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
     value: msgspec.Raw = _NULL
     type: str | None = None
     value_info: dict[str, Any] | None = None
+
+
+class _FileMetadata(msgspec.Struct, rename="camel"):
+    file_name: str | None = None
+    content_type: str | None = None
+    custom_properties: dict[str, Any] | None = None
+
+
+class FileReference(msgspec.Struct, rename="camel"):
+    """The stored value of a File variable, which the other interfaces know as a reference to a document."""
+
+    mark: str = msgspec.field(name=REFERENCE_MARK)
+    document_id: str = ""
+    content_hash: str | None = None
+    metadata: _FileMetadata = msgspec.field(default_factory=_FileMetadata)
+
+    def describe(self) -> Json:
+        """Return the variable's `valueInfo`."""
+        details = {
+            "filename": self.metadata.file_name or self.document_id,
+            "mimeType": self.metadata.content_type,
+            "encoding": (self.metadata.custom_properties or {}).get("encoding"),
+        }
+        return {name: text for name, text in details.items() if text and isinstance(text, str)}
+
+
+def read_file_reference(value: bytes) -> FileReference | None:
+    """Return None for any other value."""
+    with suppress(msgspec.DecodeError, RecursionError):
+        reference = msgspec.json.decode(value, type=FileReference)
+        if reference.document_id:
+            return reference
+    return None
 
 
 def store_variables(variables: Mapping[str, TypedValue]) -> bytes:
@@ -59,6 +93,8 @@ def read_value(name: str, variable: TypedValue) -> tuple[bytes, str]:
     if given in _SIMPLE_TYPES and not variable.value_info and fits_type(value, given):
         return value, given
     type_name = _read_type(name, variable)
+    if type_name == "File" and read_file_reference(value) is None:
+        raise _refuse(name, "is a File, which this request cannot take")
     # A list or an object may come back as a text, which should not show how its client has spaced it.
     value = msgspec.json.format(value, indent=-1)
     if not type_name:
@@ -126,6 +162,10 @@ def write_variables(variables: bytes, types: Mapping[str, str], *, deserializes:
 
 def write_value(value: bytes, type_name: str | None, *, deserializes: bool = False) -> Json:
     """Return a variable for a client. Unless that `deserializes`, an Object or Json is a string with JSON in it."""
+    if type_name == "File":
+        if reference := read_file_reference(value):
+            return {"type": type_name, "value": None, "valueInfo": reference.describe()}
+        type_name = None
     type_name = type_name or type_of(value)
     details = {}
     if type_name.startswith(_OBJECT):

@@ -96,6 +96,11 @@ def read_document(document_id: str, query: Mapping[str, str]) -> Command:
     return _read(f"documents/{quote(document_id, safe='')}?{urlencode(query)}")
 
 
+def delete_document(document_id: str) -> Command:
+    """Delete a document."""
+    return Command("DELETE", f"/v2/documents/{quote(document_id, safe='')}", b"")
+
+
 def store_document(multipart_body: bytes, content_type: str) -> Command:
     """Store the parts `file` and `metadata` as a document."""
     return Command("POST", "/v2/documents", multipart_body, content_type)

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from flowplane_engine.node.server.http import HttpHead, HttpResponse, HttpService, Responder
 
 _MAX_BODY_BYTES: Final = Limits().message_bytes
+# A client's first request may upload a File variable of the largest size.
+_MAX_UNCHECKED_BYTES: Final = 3 * _MAX_BODY_BYTES
 _MISSING: Final = "Send a credential's client id and secret as user and password (HTTP Basic), or an access token."
 # Desktop programs that are built on a browser may send the second one.
 _NO_WEB_PAGE: Final = ("", "file://")
@@ -33,7 +35,7 @@ class BasicAccess:
         self._verifier = verifier
         self._exchange = exchange
         # Strangers get their own share of the memory, so that they keep out no client that has a token.
-        self._unchecked_bodies = ByteBudget(2 * _MAX_BODY_BYTES)
+        self._unchecked_bodies = ByteBudget(2 * _MAX_UNCHECKED_BYTES)
         # The tokens of the calls in progress, by the header that the client has sent.
         self._in_use: dict[str, list[str]] = {}
 
@@ -49,8 +51,14 @@ class BasicAccess:
             raise refuse_password(_MISSING)
         credentials = _read_credentials(encoded)
         respond = partial(self._respond, head, credentials)
-        if self._exchange.find(credentials) is None:
-            return FileResponder(respond, _MAX_BODY_BYTES, self._unchecked_bodies)
+        bearer = self._exchange.find(credentials)
+        if bearer is None:
+            return FileResponder(respond, _MAX_UNCHECKED_BYTES, self._unchecked_bodies)
+        # Only the routes of files have other limits, and a second lookup would slow all others down.
+        if "/data" in head.target:
+            responder = self._service(replace(head, authorization=bearer))
+            if isinstance(responder, FileResponder):
+                return FileResponder(respond, responder.max_body_bytes)
         return respond
 
     def explain_revocation(self, header: str, *, is_new_version: bool = False) -> str:

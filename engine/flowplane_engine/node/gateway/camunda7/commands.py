@@ -87,6 +87,7 @@ class Start(_Command):
     returns_variables: bool
     start_at: tuple[str, ...] = ()
     message: str = ""
+    is_from_form: bool = False
     instructions: Instructions | None = None
 
 
@@ -117,6 +118,8 @@ class ReadVariables(_Command):
     deserializes: bool
     names: tuple[str, ...] = ()
     of_form: bool = False
+    # The values come as they are stored, without types.
+    is_raw: bool = False
 
 
 class WriteVariables(_Command):
@@ -138,6 +141,30 @@ class Evaluate(_Command):
 
     decision_id: str
     decision_key: int
+
+
+class FindProcess(_Command):
+    """Asks for a version by its key, or else for the latest one, as a `FoundProcess`."""
+
+    process_id: str
+    process_key: int
+
+
+class FoundProcess(msgspec.Struct):
+    """A version. `start_id` names its start event without a trigger, if it has one."""
+
+    key: int
+    id: str
+    resource_name: str
+    xml: bytes
+    start_id: str
+
+
+class ReadStartVariables(_Command):
+    """Asks for the defaults of a generated start form: for all, or for those named."""
+
+    process_key: int
+    names: tuple[str, ...]
 
 
 class ReadTenant(_Command):
@@ -175,6 +202,8 @@ Command: TypeAlias = (
     | WriteVariables
     | CompleteTask
     | Evaluate
+    | FindProcess
+    | ReadStartVariables
     | ReadTenant
     | ReadDeployment
     | ReadModelFile

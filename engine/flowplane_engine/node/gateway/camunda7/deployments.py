@@ -1,4 +1,4 @@
-"""Reads deployments on the first partition."""
+"""Reads what is deployed. Only the first partition has the records of deployments."""
 
 from __future__ import annotations
 
@@ -9,7 +9,16 @@ from msgspec.structs import replace
 
 from flowplane_engine.core.commands.deployment_records import find_deployment, find_holders, has_content, list_exclusive
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.node.gateway.camunda7.commands import DeploymentContents
+from flowplane_engine.core.variables.values import select
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+from flowplane_engine.node.gateway.camunda7.commands import (
+    DeploymentContents,
+    FindProcess,
+    FoundProcess,
+    ReadStartVariables,
+)
+from flowplane_engine.node.gateway.camunda7.forms import read_form
+from flowplane_engine.protocol.camunda7.variables import write_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.camunda7.commands import ReadDeployment, ReadModelFile, ReadTenant
@@ -47,3 +56,20 @@ async def read_model_file(partition: Partition, call: Camunda7Call, _command: Re
         if resource := state.resources.by_key.get(call.key):
             return resource.content
         return state.processes.read_row(call.key).xml
+
+
+async def find_process(partition: Partition, _call: Camunda7Call, command: FindProcess) -> bytes:
+    """Return a `FoundProcess`."""
+    async with partition.reading():
+        process = partition.engine.find_process(command.process_id, command.process_key)
+        start_id = process.root.start.id if process.root.start else ""
+        found = FoundProcess(process.key, process.id, process.resource_name, process.xml, start_id)
+        return msgspec.msgpack.encode(found)
+
+
+async def read_start_variables(partition: Partition, _call: Camunda7Call, command: ReadStartVariables) -> bytes:
+    """Return the fields of a generated start form as variables."""
+    async with partition.reading():
+        start = partition.engine.find_process("", command.process_key).root.start
+        variables, types = read_form(start, NO_VARIABLES, partition.read_ms())
+        return msgspec.json.encode(write_variables(select(variables, command.names), types))

@@ -19,6 +19,8 @@ _HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[b
     commands.ReadTenant: deployments.read_tenant,
     commands.ReadDeployment: deployments.read_deployment,
     commands.ReadModelFile: deployments.read_model_file,
+    commands.FindProcess: deployments.find_process,
+    commands.ReadStartVariables: deployments.read_start_variables,
     commands.Fetch: external_tasks.fetch_tasks,
     commands.ReadQueues: external_tasks.read_queues,
     commands.Lock: external_tasks.lock_task,

@@ -1,4 +1,4 @@
-"""Applies the generated form of a user task: the types, defaults and constraints of its fields."""
+"""Applies the generated form of a user task or a start event: the types, defaults and constraints of its fields."""
 
 from __future__ import annotations
 
@@ -7,8 +7,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.core.variables.types import visible_types
-from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
@@ -18,32 +16,32 @@ from flowplane_engine.protocol.camunda7.variables import TypedValue, read_value
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.camunda7_settings import FormField
+    from flowplane_engine.languages.bpmn.graph import Element
 
 _TYPES: Final = {"string": "String", "enum": "String", "long": "Long", "boolean": "Boolean", "date": "Date"}
 # Camunda 7's generated forms write a day as 31/01/2027.
 _DAY: Final = re.compile(rb'^"(\d\d)/(\d\d)/(\d{4})"$')
 
 
-def read_form(task: ElementInstance, now: int) -> tuple[bytes, dict[str, str]]:
-    """Return the variables that a task sees, and their types. A field without a variable has its default."""
-    values = split(visible_json(task))
-    types = dict(visible_types(task))
-    for field in _list_fields(task):
+def read_form(element: Element | None, visible: bytes, now: int) -> tuple[bytes, dict[str, str]]:
+    """Return the visible variables with the default of each field that has none, and the types of these defaults."""
+    values = split(visible)
+    types = {}
+    for field in _list_fields(element):
         if field.id not in values:
-            values[field.id] = _convert(field, _evaluate_default(task, field, now))
+            values[field.id] = _convert(field, _evaluate_default(visible, field, now))
             types[field.id] = _TYPES[field.type]
     return join(values), types
 
 
-def submit_form(task: ElementInstance, submitted: bytes, now: int) -> bytes:
+def submit_form(element: Element | None, visible: bytes, submitted: bytes, now: int) -> bytes:
     """Return the variables that a submission writes. Raises `Refused`."""
     plain, attached = detach_types(submitted)
     values = split(plain)
     types = attached or {}
-    present = split(visible_json(task))
-    for field in _list_fields(task):
+    present = split(visible)
+    for field in _list_fields(element):
         given = _convert(field, bytes(values.get(field.id, b"null")))
         has_variable = bytes(present.get(field.id, b"null")) != b"null"
         if rule := _find_broken_rule(field, msgspec.json.decode(given), has_variable=has_variable):
@@ -51,25 +49,24 @@ def submit_form(task: ElementInstance, submitted: bytes, now: int) -> bytes:
         if field.id in values:
             values[field.id] = given
         elif field.default is not None:
-            values[field.id] = _convert(field, _evaluate_default(task, field, now))
+            values[field.id] = _convert(field, _evaluate_default(visible, field, now))
         else:
             continue
         types[field.id] = _TYPES[field.type]
     return attach_types(join(values), types)
 
 
-def _list_fields(task: ElementInstance) -> Sequence[FormField]:
-    settings = task.element.camunda7
-    if settings is None:
+def _list_fields(element: Element | None) -> Sequence[FormField]:
+    if element is None or element.camunda7 is None:
         return ()
-    return settings.fields
+    return element.camunda7.fields
 
 
-def _evaluate_default(task: ElementInstance, field: FormField, now: int) -> bytes:
+def _evaluate_default(visible: bytes, field: FormField, now: int) -> bytes:
     if field.default is None:
         return b"null"
     try:
-        return field.default.evaluate_stored(Context(decode_json(visible_json(task)), now)).json
+        return field.default.evaluate_stored(Context(decode_json(visible), now)).json
     except EvaluationError as error:
         raise invalid_argument(f"The default of the form field {field.id!r} has failed: {error}") from None
 

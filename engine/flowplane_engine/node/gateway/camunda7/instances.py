@@ -85,7 +85,12 @@ async def start(partition: Partition, call: Camunda7Call, command: Start) -> byt
             described["variables"] = write_variables(instance.variables, instance.types)
         return msgspec.json.encode(described)
 
-    return await partition.submit(start_and_describe, call.variables)
+    given = call.variables
+    if command.is_from_form:
+        partition.check_leading()
+        event = engine.find_process(command.process_id, command.process_key).root.start
+        given = submit_form(event, NO_VARIABLES, given, partition.read_ms())
+    return await partition.submit(start_and_describe, given)
 
 
 async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) -> bytes:
@@ -126,7 +131,8 @@ async def read_variables(partition: Partition, call: Camunda7Call, command: Read
     async with partition.reading():
         types = visible_types(scope)
         if command.of_form:
-            variables, types = read_form(scope, partition.read_ms())
+            variables, of_defaults = read_form(scope.element, visible_json(scope), partition.read_ms())
+            types |= of_defaults
         elif command.is_local and not command.of_task and not _is_scope(scope):
             variables = NO_VARIABLES
         elif command.is_local:
@@ -134,6 +140,8 @@ async def read_variables(partition: Partition, call: Camunda7Call, command: Read
         else:
             variables = visible_json(scope)
         selected = select(variables, command.names)
+        if command.is_raw:
+            return selected
         return msgspec.json.encode(write_variables(selected, types, deserializes=command.deserializes))
 
 
@@ -154,7 +162,7 @@ async def complete_task(partition: Partition, call: Camunda7Call, command: Compl
     instance = scope.process_instance
     variables = call.variables
     if command.is_from_form:
-        variables = submit_form(scope, variables, partition.read_ms())
+        variables = submit_form(scope.element, visible_json(scope), variables, partition.read_ms())
     await submit_change(partition, partition.engine.complete_user_task, call.key, variables)
     if not command.returns_variables:
         return b""

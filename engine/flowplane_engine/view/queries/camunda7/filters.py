@@ -164,6 +164,6 @@ def by_suspension(instance: str) -> dict[str, FieldFilter]:
 
 
 ALL: Final = only("1")
-# Nothing has a tenant, and no definition is suspended.
-COMMON: Final = {"withoutTenantId": ALL, "active": ALL, "suspended": only("0")}
+# No definition is suspended.
+COMMON: Final = {"active": ALL, "suspended": only("0")}
 EXACT_CASE: Final = dict.fromkeys(("variableNamesIgnoreCase", "variableValuesIgnoreCase"), never_true)

@@ -8,7 +8,6 @@ from typing import Final
 
 from flowplane_engine.protocol.types import Json
 from flowplane_engine.view.queries.camunda7.filters import (
-    ALL,
     COMMON,
     EXACT_CASE,
     among,
@@ -119,7 +118,6 @@ RUNNING: Final = Listing(
         "incidentId": inside(OPEN_INCIDENTS, equal(column("n.key", ID))),
         "incidentMessage": inside(OPEN_INCIDENTS, equal(column("n.message"))),
         "incidentMessageLike": inside(OPEN_INCIDENTS, like(column("n.message"))),
-        "processDefinitionWithoutTenantId": ALL,
         **_FILTERS,
     },
     sorts=sort_by("definitionId", "definitionKey", "businessKey", instanceId="id"),
@@ -242,7 +240,6 @@ ACTIVITIES: Final = Listing(
         **_filter_period(_ACTIVITY),
         "unfinished": only(ELEMENT_STATES["ACTIVE"]),
         "canceled": only(ELEMENT_STATES["TERMINATED"]),
-        "withoutTenantId": ALL,
     },
     sorts=sort_by(
         "executionId",

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
 from flowplane_engine.protocol.searches.operators import read_text
 from flowplane_engine.view.history.subscriptions import START_KEY
-from flowplane_engine.view.queries.camunda7.filters import ALL, by_suspension, equal, of_variables
+from flowplane_engine.view.queries.camunda7.filters import by_suspension, equal, of_variables
 from flowplane_engine.view.queries.camunda7.ids import look_up_id
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, list_items, make_router
 from flowplane_engine.view.queries.camunda7.members import (
@@ -62,8 +62,6 @@ _SUBSCRIPTIONS: Final = Listing(
         "eventSubscriptionId": equal(column("x.key", ID)),
         **{name: equal(member) for name, member in _SEARCHED.items()},
         "executionId": _in_execution,
-        "withoutTenantId": ALL,
-        "includeEventSubscriptionsWithoutTenantId": ALL,
     },
     sorts=sort_by(created="createdDate"),
     indexed_times=("x.since",),

@@ -72,7 +72,6 @@ _ACTIVE: Final = Listing(
         "activityInstanceIdIn": among(_PLACE["executionId"]),
         "taskIdIn": inside(_OF_TASKS, among(column("t.key", ID))),
         "includeDeleted": ALL,
-        "withoutTenantId": ALL,
         **EXACT_CASE,
     },
     sorts=sort_by(instanceId="processInstanceId", variableName="name"),

@@ -1,0 +1,79 @@
+"""What a task list shows before it starts a process: its start form and the image of its diagram."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.node.camunda7.deployed_files import download_file, download_form, read_deployment
+from flowplane_engine.node.camunda7.request import Camunda7Request, make_router
+from flowplane_engine.node.gateway.camunda7.commands import FindProcess, FoundProcess, ReadStartVariables
+from flowplane_engine.node.gateway.own_protocol import Lookup
+from flowplane_engine.protocol.camunda7.definitions import describe_start_form, find_diagram
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.node.server.http import HttpResponse
+    from flowplane_engine.protocol.types import Json
+
+route = make_router(Scope.READ_INSTANCES, Scope.WRITE_INSTANCES, Scope.DEPLOY)
+
+
+async def _get_form(_request: Camunda7Request, process: FoundProcess) -> Json:
+    return await asyncio.to_thread(describe_start_form, process.xml, process.start_id)
+
+
+async def _get_deployed_form(request: Camunda7Request, process: FoundProcess) -> HttpResponse | bytes:
+    form = await _get_form(request, process)
+    if form["key"]:
+        return await download_form(request.cluster, process.key, form["key"])
+    if not form["camundaFormRef"]:
+        raise Refused(f"The start event of {process.id!r} has neither a formKey nor a formRef.")
+    if found := (await request.call("GetStartForm", Lookup(process.key))).content:
+        return str(msgspec.json.decode(found)["schema"]).encode()
+    raise Refused(f"The start form of {process.id!r} is not deployed.", HTTPStatus.NOT_FOUND)
+
+
+async def _get_variables(request: Camunda7Request, process: FoundProcess) -> bytes:
+    names = tuple(filter(None, request.parameters.get("variableNames", "").split(",")))
+    return await request.cluster.run(0, ReadStartVariables(process.key, names))
+
+
+async def _get_diagram(request: Camunda7Request, process: FoundProcess) -> HttpResponse | None:
+    deployment = await read_deployment(request.cluster, process.key, of_version=True)
+    files = {file.name: file for file in deployment.files.values()}
+    if name := find_diagram({"key": process.id, "resource": process.resource_name}, files):
+        return await download_file(request.cluster, files[name])
+    return None
+
+
+async def _find(request: Camunda7Request, command: FindProcess) -> FoundProcess:
+    request.cluster.check_release()
+    return msgspec.msgpack.decode(await request.cluster.run(0, command), type=FoundProcess)
+
+
+def _add_routes(
+    name: str, handle: Callable[[Camunda7Request, FoundProcess], Awaitable[object]], **options: object
+) -> None:
+    async def of_latest(request: Camunda7Request) -> object:
+        return await handle(request, await _find(request, FindProcess(request.names[0], 0)))
+
+    async def of_version(request: Camunda7Request) -> object:
+        return await handle(request, await _find(request, FindProcess("", request.key)))
+
+    route.add("GET", f"/process-definition/key/{{name}}/{name}", of_latest, since=FIRST_APPLICATIONS, **options)
+    route.add("GET", f"/process-definition/{{id}}/{name}", of_version, since=FIRST_APPLICATIONS, **options)
+
+
+_add_routes("startForm", _get_form)
+_add_routes("deployed-start-form", _get_deployed_form, is_transfer=True)
+# No field of a generated form has a type that is serialized.
+_add_routes("form-variables", _get_variables, parameters=("variableNames", "deserializeValues"))
+_add_routes("diagram", _get_diagram, is_transfer=True)

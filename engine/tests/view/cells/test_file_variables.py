@@ -1,0 +1,76 @@
+"""The first cell deletes the document of a File variable only when no cell needs it."""
+
+import asyncio
+import json
+
+import pytest
+from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK, VARIABLE_PREFIX, Attachment
+from flowplane_engine.protocol.messages import Response
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.view.actions.file_variables import delete_unused_files
+from flowplane_engine.view.history.retention import delete_old
+from tests.languages.bpmn import build
+from tests.view.cells.scenario import CellScenario
+
+FILE_ID = f"{VARIABLE_PREFIX}1"
+VARIABLES = json.dumps({"scan": {REFERENCE_MARK: "camunda", "documentId": FILE_ID}}).encode()
+DAY = 86_400
+
+
+class Files(CellScenario):
+    async def send_command(self, command):
+        self.do(1, "delete_attachments", [command.path.removeprefix("/v2/documents/")])
+        return Response(204)
+
+    def outlasts(self, seconds, share=0.0):
+        self.wait(seconds)
+        self.several.follow()
+        for view in self.several.views.values():
+            list(delete_old(view.database, self.now))
+        self.several.views[1].follower.progress.document_share = share
+        asyncio.run(delete_unused_files(self.several.views[1]))
+        return self.leaders[1].state.attachments.find(FILE_ID) is not None
+
+
+@pytest.fixture
+def files(tmp_path):
+    listener = build.process(build.start(), build.catch("wait", build.signal("go")), process_id="listener")
+    files = Files(tmp_path, build.process(build.start(), build.service_task("pay", "pay")), listener, cells=2)
+    for document_id in ("ordinary", FILE_ID):
+        files.do(1, "begin_attachment", Attachment(document_id, 0, "", b"", "a.txt", ""))
+    return files
+
+
+def test_a_file_that_reaches_no_instance_goes_after_an_hour(files):
+    assert [files.outlasts(3000, share=1), files.outlasts(1000)] == [True, False]
+    assert files.leaders[1].state.attachments.find("ordinary")
+
+
+@pytest.mark.parametrize("cell", [1, 2])
+def test_a_file_lives_as_long_as_its_instance_and_that_history(files, cell):
+    files.do(cell, "create_instance", "process", VARIABLES)
+    assert files.outlasts(100 * DAY, share=1)
+    files.complete(cell, "pay")
+    assert [files.outlasts(6 * DAY), files.outlasts(2 * DAY)] == [True, False]
+
+
+def test_the_files_of_ended_instances_make_room(files):
+    files.do(2, "create_instance", "process", VARIABLES)
+    files.complete(2, "pay")
+    assert [files.outlasts(500, 0.6), files.outlasts(500, 0.4), files.outlasts(1, 0.6)] == [True, True, False]
+
+
+def test_nothing_is_deleted_while_a_cell_is_silent(files):
+    files.several.down.add(2)
+    with pytest.raises(Refused):
+        files.outlasts(DAY)
+    assert files.leaders[1].state.attachments.find(FILE_ID)
+
+
+def test_a_file_waits_with_its_signal_for_a_suspended_instance(files):
+    key = files.do(2, "create_instance", "listener").key
+    files.do(2, "suspend_instance", key)
+    files.do(2, "broadcast_signal", "go", VARIABLES)
+    assert files.outlasts(100 * DAY, share=1)
+    files.do(2, "cancel_instance", key)
+    assert not files.outlasts(DAY)
