@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Self, assert_never
 import msgspec
 from msgspec.structs import replace
 
-from flowplane_engine.core.commands import attachments, deployment_records, start_keys, task_work
+from flowplane_engine.core.commands import attachments, deployment_records, messages_to_all, start_keys, task_work
 from flowplane_engine.core.commands.added_partitions import add_partition, adopt_partition
 from flowplane_engine.core.commands.change_log import erase_changes, log_deletion, log_deployment, logging_changes
 from flowplane_engine.core.commands.cluster_variables import adopt_variables, change_variable
@@ -73,7 +73,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.snapshot import list_tables, load_state
 from flowplane_engine.core.state.state import State
-from flowplane_engine.core.tables.instances import Job, MessageSubscription
+from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.tables.snapshot_rows import Tables, write_tables
 from flowplane_engine.core.tasks import user_tasks
 from flowplane_engine.core.variables import values
@@ -363,6 +363,8 @@ class Engine:
                 self._messages.take_delivery(request)
             case requests.ReturnMessage():
                 self._messages.take_back(request.delivery)
+            case requests.DeliverToInstance():
+                messages_to_all.deliver_to_instance(self._tokens, self._messages, request)
             case requests.DeliverSignal():
                 self._catcher.take_signal(request)
             case requests.Controls():
@@ -943,10 +945,6 @@ class Engine:
         self._execution.run()
         return instance_keys
 
-    def keep_message(self, subscription: MessageSubscription, variables: bytes) -> bool:
-        """Keep a direct message for a suspended instance, and return whether its variables fit."""
-        return self._messages.keep_direct(subscription, variables)
-
     def delete_kept_messages(self, root_key: int, message_keys: set[int]) -> None:
         """Delete a suspended tree's copies of some messages."""
         kept_messages.delete_from_tree(self._tokens, root_key, message_keys)
@@ -956,6 +954,14 @@ class Engine:
         """Delete all copies of some messages in suspended trees, also on the other partitions."""
         kept_messages.erase_copies(self._tokens, message_keys)
         self._execution.run()
+
+    def send_to_all(
+        self, message: requests.DirectMessage, receivers: Mapping[int, list[int]], process_ids: Sequence[str]
+    ) -> list[ElementInstance]:
+        """Give a message to subscriptions on any partitions, start processes with it, and return their instances."""
+        started = messages_to_all.send_to_all(self._tokens, self._messages, message, receivers, process_ids)
+        self._execution.run()
+        return started
 
     def delete_messages(self, keys: MutableSequence[int]) -> int:
         """Take some keys from a list, delete their buffered messages, and return how many were deleted."""

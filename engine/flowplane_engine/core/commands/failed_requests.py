@@ -54,6 +54,9 @@ class DeferredRequests:
             case requests.DeliverSignal():
                 for subscription in list(tokens.state.signal_subscriptions.get(request.name, {}).values()):
                     block_receiver(tokens, subscription)
+            case requests.DeliverToInstance():
+                for key in request.subscription_keys:
+                    fail_subscription(tokens, key)
             case requests.Subscribe():
                 fail_subscription(tokens, request.key)
             case _ if list_subjects(request):

@@ -351,6 +351,25 @@ class EraseCopies(_Request, tag=43):
     message_keys: list[int]
 
 
+class DirectMessage(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    """A message of Camunda 7. `keys` and `local_keys` are the variables by which its receivers were found."""
+
+    name: str
+    variables: bytes
+    keys: bytes = b"{}"
+    local_keys: bytes = b"{}"
+    business_key: str = ""
+    traceparent: str = ""
+
+
+class DeliverToInstance(_Request, tag=50):
+    """A message with `all` for some subscriptions of one instance (`core.commands.messages_to_all`)."""
+
+    instance_key: int
+    subscription_keys: list[int]
+    message: DirectMessage
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -364,6 +383,7 @@ PartitionRequest: TypeAlias = (
     | DeliverMessage
     | ReturnMessage
     | DeliverSignal
+    | DeliverToInstance
     | AddResource
     | Controls
     | AddPartition

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import asyncio
-from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
-from flowplane_engine.languages.variable_json import split
+from flowplane_engine.core.records.requests import DirectMessage
+from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.node.camunda7.instances import BusinessKey
+from flowplane_engine.node.camunda7.messages_to_all import send_to_all
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
-from flowplane_engine.node.gateway.camunda7.commands import Deliver, Start
+from flowplane_engine.node.gateway.camunda7.commands import Deliver, SendToAll, Start
 from flowplane_engine.node.gateway.protocol import gateway
-from flowplane_engine.node.gateway.statuses import NODE_ERRORS
-from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
 from flowplane_engine.protocol.camunda7.variables import read_value
-from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope, require_any
 
 if TYPE_CHECKING:
@@ -28,8 +27,6 @@ if TYPE_CHECKING:
 _MAX_RECEIVERS: Final = 1000
 _MAX_LOOKUPS: Final = 10
 _OVERTAKEN: Final = "Other messages kept reaching the receiver first. Try again."
-# After one of these, a command may have taken effect.
-_UNKNOWN_OUTCOMES: Final = (RpcStatus.UNAVAILABLE, RpcStatus.INTERNAL, RpcStatus.DEADLINE_EXCEEDED)
 
 route = make_router(Scope.PUBLISH)
 
@@ -61,6 +58,7 @@ class _Correlation:
     def __init__(self, cluster: Cluster, body: _MessageBody, variables: bytes) -> None:
         self._cluster = cluster
         self._body = body
+        self._business_key = "" if body.business_key is None else str(body.business_key)
         self._variables = variables
 
     async def send_to_one(self) -> list[Json]:
@@ -79,63 +77,41 @@ class _Correlation:
         raise Refused(_OVERTAKEN, HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def send_to_all(self) -> list[Json]:
-        """Each receiver gets a command of its own, so an error says how far the message has come."""
+        """All receivers get the message, or none does."""
         subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
         if len(subscriptions) > _MAX_RECEIVERS:
             raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
-        # A client that leaves must not stop the message halfway, since nobody would learn of that.
-        sending = self._cluster.background.start(self._reach_each(subscriptions, processes))
-        results, refusal = await asyncio.shield(sending)
-        if refusal is None:
-            return results
-        if not results:
-            raise refusal
-        progress = f"{len(results)} of {len(subscriptions) + len(processes)} receivers"
-        if refusal.rpc_status in _UNKNOWN_OUTCOMES:
-            progress += ", and perhaps one more"
-        detail = f"The message has reached only {progress}. The error at the last receiver was: {refusal.detail}"
-        raise Refused(detail, HTTPStatus.INTERNAL_SERVER_ERROR)
+        count = len(subscriptions) + len(processes)
+        if not count:
+            return []
+        if count == 1 and not self._cluster.is_upgraded:
+            return await self.send_to_one()
+        self._cluster.check_release()
+        body = self._body
+        receivers: dict[int, list[int]] = {}
+        for subscription in subscriptions:
+            receivers.setdefault(subscription["instance"], []).append(subscription["id"])
+        message = DirectMessage(
+            body.message_name,
+            self._variables,
+            _join_conditions(body.correlation_keys),
+            _join_conditions(body.local_correlation_keys),
+            self._business_key,
+            TRACEPARENT.get(),
+        )
+        command = SendToAll(message, receivers, processes, body.variables_in_result_enabled)
+        executions, instances = await send_to_all(self._cluster, command, wants_results=body.result_enabled)
+        results = [_describe_result("Execution", "execution", it) for it in executions]
+        return results + [_describe_result("ProcessDefinition", "processInstance", it) for it in instances]
 
-    async def _reach_each(self, subscriptions: list[Json], processes: list[str]) -> tuple[list[Json], Refused | None]:
-        """Return the results and the last error. A receiver that cannot take the message does not hold up others."""
-        # The instances for which a subscription has taken the message.
-        reached: set[int] = set()
-        commands = [partial(self._follow, subscription, reached) for subscription in subscriptions]
-        commands += [partial(self._start, process_id) for process_id in processes]
-        results = []
-        refusal = None
-        for command in commands:
-            try:
-                results += await command()
-            except (Refused, *NODE_ERRORS) as error:
-                refusal = describe_error(error, "message")
-                if refusal.rpc_status is not RpcStatus.FAILED_PRECONDITION:
-                    break
-        return results, refusal
-
-    async def _follow(self, subscription: Json, reached: set[int]) -> list[Json]:
-        """If a receiver has moved on since the lookup and waits for the message again, it must not be left out."""
-        instance = subscription["instance"]
-        for _ in range(_MAX_LOOKUPS):
-            results = await self._deliver(subscription["id"])
-            # In an instance that was reached, this very message may have ended the wait.
-            if results or instance in reached:
-                reached.add(instance)
-                return results
-            later, _processes = await self._find_receivers(1, instance)
-            if not later:
-                return []
-            subscription = later[0]
-        raise Refused(_OVERTAKEN, RpcStatus.FAILED_PRECONDITION)
-
-    async def _find_receivers(self, limit: int, instance: int | None = None) -> tuple[list[Json], list[str]]:
+    async def _find_receivers(self, limit: int) -> tuple[list[Json], list[str]]:
         body = self._body
         if not await selects_tenant(self._cluster, body.tenant_id, without_tenant=body.without_tenant_id):
             return [], []
         query = {
             "eventName": body.message_name,
             "businessKey": body.business_key,
-            "processInstanceId": instance or body.process_instance_id,
+            "processInstanceId": body.process_instance_id,
             "correlationKeys": _list_conditions(body.correlation_keys),
             "localCorrelationKeys": _list_conditions(body.local_correlation_keys),
             "maxResults": limit,
@@ -152,15 +128,14 @@ class _Correlation:
         return found["subscriptions"], found["processes"]
 
     async def _deliver(self, key: int) -> list[Json]:
-        command = Deliver(self._body.variables_in_result_enabled, may_be_kept=self._body.all)
+        command = Deliver(self._body.variables_in_result_enabled)
         if execution := await self._cluster.run(key, command, self._variables):
             return [_describe_result("Execution", "execution", execution)]
         return []
 
     async def _start(self, process_id: str) -> list[Json]:
         body = self._body
-        business_key = "" if body.business_key is None else str(body.business_key)
-        command = Start(process_id, 0, business_key, body.variables_in_result_enabled, message=body.message_name)
+        command = Start(process_id, 0, self._business_key, body.variables_in_result_enabled, message=body.message_name)
         instance = await self._cluster.run(0, command, self._variables)
         return [_describe_result("ProcessDefinition", "processInstance", instance)]
 
@@ -175,6 +150,10 @@ def _list_conditions(keys: Variables) -> list[Json]:
         {"name": name, "operator": "eq", "value": msgspec.Raw(read_value(name, variable)[0])}
         for name, variable in keys.items()
     ]
+
+
+def _join_conditions(keys: Variables) -> bytes:
+    return join({condition["name"]: condition["value"] for condition in _list_conditions(keys)})
 
 
 def _describe_result(kind: str, member: str, content: bytes) -> Json:

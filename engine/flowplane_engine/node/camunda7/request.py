@@ -15,7 +15,7 @@ from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.node.camunda7.files import is_file, store_files
 from flowplane_engine.node.gateway.arguments import read_variables
-from flowplane_engine.node.gateway.camunda7.commands import Command, Start
+from flowplane_engine.node.gateway.camunda7.commands import Command, SendToAll, Start
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
 from flowplane_engine.node.rest.request import read_view_response
 from flowplane_engine.node.server.http import HttpHead, HttpResponse
@@ -68,7 +68,8 @@ class Cluster:
 
     async def run(self, key: int, command: Command, variables: bytes = NO_VARIABLES) -> bytes:
         """Run a command on the partition of a key. A start goes to any partition."""
-        name = "StartCamunda7" if isinstance(command, Start) else "RunCamunda7"
+        is_start = isinstance(command, Start) or (isinstance(command, SendToAll) and not command.receivers)
+        name = "StartCamunda7" if is_start else "RunCamunda7"
         found: Found = await self.handlers[name](Camunda7Call(key, msgspec.msgpack.encode(command), variables))
         return found.content
 

@@ -3,10 +3,12 @@
 from random import Random
 
 import pytest
+from flowplane_engine.core.commands.messages_to_all import check_receiver
 from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from flowplane_engine.core.records.requests import DirectMessage
 from flowplane_engine.core.state.listings import list_keeper_keys
 from flowplane_engine.core.tables.instances import Incident, MessageSubscription, Timer
 from flowplane_engine.core.waits.kept_messages import MessageSelection
@@ -193,7 +195,9 @@ def test_what_other_processes_leave_for_a_full_instance_is_bounded(partition):
 
 def keep_directly(scenario, variables=b"{}"):
     first = next(it for it in scenario.engine.state.waits.values() if isinstance(it, MessageSubscription))
-    scenario.do(scenario.engine.keep_message, first, variables)
+    check_receiver(first, variables)
+    receivers = {first.owner.process_instance.key: [first.key]}
+    scenario.do(scenario.engine.send_to_all, DirectMessage(first.name, variables), receivers, ())
 
 
 def test_kept_direct_messages_reach_the_next_wait_of_their_instance_and_no_other_instance():

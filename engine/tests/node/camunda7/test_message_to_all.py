@@ -1,66 +1,32 @@
-"""A message with `all` is a command for each receiver, and gets as far as it can."""
-
-import asyncio
-from types import SimpleNamespace
+"""A message with `all` reaches all of its receivers or none."""
 
 import pytest
-from flowplane_engine.node.camunda7.request import Camunda7Request
-from flowplane_engine.node.camunda7.service import find_route
-from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.support.tasks import BackgroundTasks
+from tests.node.camunda7.client import MESSAGE, RECEIVE, REVIEW, assert_refused, model, typed, values
 
 
-def send(reached, at_second_receiver, instances=(10, 20, 30), later=()):
-    async def read_view(_route, _name, query):
-        waiting = [(key, query["processInstanceId"]) for key in later]
-        if query["processInstanceId"] is None:
-            waiting = enumerate(instances, 1)
-        return {"subscriptions": [{"id": key, "instance": instance} for key, instance in waiting], "processes": []}
+@pytest.mark.parametrize("has_ended", [False, True])
+def test_the_results_describe_each_receiver_afterwards(api, name, has_ended):
+    api.deploy(model(name, RECEIVE, *([] if has_ended else [REVIEW]), trigger=MESSAGE))
+    waiting = set()
+    options = {"messageName": name, "all": True, "resultEnabled": True, "variablesInResultEnabled": True}
+    for business_key in "abcd":
+        waiting.add(api.post("message", businessKey=business_key, **options)[0]["processInstance"]["id"])
+    variables = {"n": typed("Long", 1)}
 
-    async def main():
-        async def run(key, *_):
-            if key == 2 and at_second_receiver(handling) == "moved on":
-                return b""
-            await asyncio.sleep(0)
-            reached.append(key)
-            return b"{}"
+    results = api.post("message", processVariables=variables, **options)
 
-        cluster = SimpleNamespace(read_view=read_view, run=run, background=BackgroundTasks())
-        request = Camunda7Request(cluster, None, (), {}, None, b'{"messageName": "paid", "all": true}')
-        handling = asyncio.create_task(find_route("POST", "/message").route.handler(request))
-        while others := asyncio.all_tasks() - {asyncio.current_task()}:
-            await asyncio.wait(others)
-        return handling
-
-    return asyncio.run(main())
+    assert [it["resultType"] for it in results] == ["Execution"] * 4 + ["ProcessDefinition"]
+    assert {it["execution"]["processInstanceId"] for it in results[:4]} == waiting
+    assert [it["variables"] for it in results] == [variables] * 5
 
 
-def test_a_client_that_leaves_does_not_stop_it():
-    reached = []
-    assert send(reached, asyncio.Task.cancel).cancelled()
-    assert reached == [1, 2, 3]
+def test_one_receiver_without_room_keeps_it_from_all(ours, name):
+    ours.deploy(model(name, RECEIVE, REVIEW))
+    *_, full = (ours.start(name) for _ in range(3))
+    for variable in "ab":
+        ours.put(f"process-instance/{full}/variables/{variable}", value="x" * 4_000_000)
+    message = {"messageName": name, "all": True, "processVariables": values(c="x" * 500_000)}
 
+    assert_refused(ours.send("POST", "message", json=message), 400, "Nobody has got the message.")
 
-@pytest.mark.parametrize(
-    ("status", "expected"), [(RpcStatus.FAILED_PRECONDITION, [1, 3]), (RpcStatus.UNAVAILABLE, [1])]
-)
-def test_only_a_failure_of_the_cluster_stops_it(status, expected):
-    def refuse(_):
-        raise Refused("No room.", status)
-
-    reached = []
-    refusal = send(reached, refuse).exception()
-    assert (reached, refusal.status) == (expected, 500)
-    assert f"only {len(expected)} of 3" in refusal.detail
-    assert ("perhaps one more" in refusal.detail) == (status is RpcStatus.UNAVAILABLE)
-
-
-@pytest.mark.parametrize(
-    ("instances", "later", "expected"),
-    [((10, 20, 30), [4], [1, 4, 3]), ((10, 20, 30), [], [1, 3]), ((10, 10, 30), [4], [1, 3])],
-    ids=["waits_again", "waits_no_more", "moved_by_this_message"],
-)
-def test_a_receiver_that_has_moved_on_gets_it_once_if_it_waits_again(instances, later, expected):
-    reached = []
-    send(reached, lambda _: "moved on", instances, later).result()
-    assert reached == expected
+    assert ours.get("task", processDefinitionKey=name) == ours.get("incident", processInstanceId=full) == []

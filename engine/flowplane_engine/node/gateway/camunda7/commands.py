@@ -13,6 +13,7 @@ from flowplane_engine.core.commands.external_tasks import ExternalWork
 from flowplane_engine.core.commands.instructions.request import Instructions
 from flowplane_engine.core.migration.migrator import ExactPlan
 from flowplane_engine.core.records.events import DeployedFile
+from flowplane_engine.core.records.requests import DirectMessage
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 
 
@@ -107,7 +108,29 @@ class Deliver(_Command):
     """Gives a message to a subscription. The response is empty if that no longer waits."""
 
     returns_variables: bool
-    may_be_kept: bool = False
+
+
+class CheckReceivers(_Command):
+    """Asks whether some subscriptions, by their instances, could take a message."""
+
+    message: DirectMessage
+    receivers: dict[int, list[int]]
+
+
+class SendToAll(_Command):
+    """Gives a message to subscriptions on any partitions, and starts these processes with it."""
+
+    message: DirectMessage
+    receivers: dict[int, list[int]]
+    process_ids: list[str]
+    returns_variables: bool
+
+
+class ReadRunning(_Command):
+    """Asks which of some instances still run."""
+
+    keys: list[int]
+    returns_variables: bool
 
 
 class ReadVariables(_Command):
@@ -198,6 +221,9 @@ Command: TypeAlias = (
     | Modify
     | Migrate
     | Deliver
+    | CheckReceivers
+    | SendToAll
+    | ReadRunning
     | ReadVariables
     | WriteVariables
     | CompleteTask

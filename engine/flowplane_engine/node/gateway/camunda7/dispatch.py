@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.camunda7 import changes, commands, deployments, external_tasks, instances
+from flowplane_engine.node.gateway.camunda7 import changes, commands, deployments, external_tasks, instances, messages
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
 from flowplane_engine.node.gateway.work_kinds import classify_job, classify_start
 
@@ -21,6 +21,9 @@ _HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[b
     commands.ReadModelFile: deployments.read_model_file,
     commands.FindProcess: deployments.find_process,
     commands.ReadStartVariables: deployments.read_start_variables,
+    commands.CheckReceivers: messages.check_receivers,
+    commands.SendToAll: messages.send,
+    commands.ReadRunning: messages.read_running,
     commands.Fetch: external_tasks.fetch_tasks,
     commands.ReadQueues: external_tasks.read_queues,
     commands.Lock: external_tasks.lock_task,

@@ -8,7 +8,6 @@ import msgspec
 
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution
-from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
@@ -20,6 +19,7 @@ from flowplane_engine.protocol.camunda7.variables import write_value, write_vari
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.node.gateway.camunda7.commands import (
         CompleteTask,
@@ -39,6 +39,36 @@ def read_business_key(instance: ElementInstance) -> str | None:
     if instance.element.process.is_camunda7:
         return instance.business_id or None
     return instance.business_id or instance.root.business_id or None
+
+
+def describe_instance(state: State, instance: ElementInstance, returns_variables: bool) -> Json:
+    """Describe a process instance that has just started."""
+    process = instance.element.process
+    described: Json = {
+        "links": [],
+        "id": str(instance.key),
+        "definitionId": name_definition(process),
+        "definitionKey": process.id,
+        "businessKey": read_business_key(instance),
+        "caseInstanceId": None,
+        "ended": instance.key not in state.instances,
+        "suspended": False,
+        "tenantId": state.controls.tenant_id or None,
+    }
+    if returns_variables:
+        described["variables"] = write_variables(instance.variables, instance.types)
+    return described
+
+
+def describe_execution(state: State, execution: ElementInstance) -> Json:
+    """Describe the receiver of a message."""
+    instance = execution.process_instance
+    return {
+        "id": name_execution(execution),
+        "processInstanceId": name_execution(instance),
+        "ended": instance.key not in state.instances,
+        "tenantId": state.controls.tenant_id or None,
+    }
 
 
 async def start(partition: Partition, call: Camunda7Call, command: Start) -> bytes:
@@ -69,21 +99,7 @@ async def start(partition: Partition, call: Camunda7Call, command: Start) -> byt
                 traceparent=traceparent,
                 business_id=command.business_key,
             )
-        process = instance.element.process
-        described: Json = {
-            "links": [],
-            "id": str(instance.key),
-            "definitionId": name_definition(process),
-            "definitionKey": process.id,
-            "businessKey": read_business_key(instance),
-            "caseInstanceId": None,
-            "ended": instance.key not in engine.state.instances,
-            "suspended": False,
-            "tenantId": engine.state.controls.tenant_id or None,
-        }
-        if command.returns_variables:
-            described["variables"] = write_variables(instance.variables, instance.types)
-        return msgspec.json.encode(described)
+        return msgspec.json.encode(describe_instance(engine.state, instance, command.returns_variables))
 
     given = call.variables
     if command.is_from_form:
@@ -102,18 +118,10 @@ async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) ->
         subscription = engine.state.find_wait(call.key)
         if subscription is None:
             return b""
-        if command.may_be_kept and isinstance(subscription, MessageSubscription) and subscription.owner.root.suspension:
-            if not engine.keep_message(subscription, variables):
-                return None
-        elif not engine.deliver_message(call.key, variables, 0):
+        if not engine.deliver_message(call.key, variables, 0):
             return None
         instance = subscription.owner.process_instance
-        described: Json = {
-            "id": name_execution(subscription.owner),
-            "processInstanceId": name_execution(instance),
-            "ended": instance.key not in engine.state.instances,
-            "tenantId": engine.state.controls.tenant_id or None,
-        }
+        described = describe_execution(engine.state, subscription.owner)
         if command.returns_variables:
             described["variables"] = write_variables(instance.variables, instance.types)
         return msgspec.json.encode(described)

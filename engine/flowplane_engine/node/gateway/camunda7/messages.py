@@ -1,0 +1,52 @@
+"""The three steps of a message with `all`: ask each receiver's partition, send it, and describe its effect."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.commands.messages_to_all import check_receiver, list_receivers
+from flowplane_engine.core.records.requests import DeliverToInstance
+from flowplane_engine.node.gateway.camunda7.instances import describe_execution, describe_instance
+from flowplane_engine.protocol.camunda7.variables import write_variables
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.camunda7.commands import CheckReceivers, ReadRunning, SendToAll
+    from flowplane_engine.node.gateway.own_protocol import Camunda7Call
+    from flowplane_engine.node.partitions.partition import Partition
+    from flowplane_engine.protocol.types import Json
+
+
+async def check_receivers(partition: Partition, _call: Camunda7Call, command: CheckReceivers) -> bytes:
+    """Return each waiting execution after its instance's key, or refuse if one could not take the message."""
+    executions = []
+    async with partition.reading() as state:
+        for key, subscription_keys in command.receivers.items():
+            for subscription in list_receivers(state, DeliverToInstance(key, subscription_keys, command.message)):
+                check_receiver(subscription, command.message.variables)
+                executions.append((key, describe_execution(state, subscription.owner)))
+    return msgspec.json.encode(executions)
+
+
+async def send(partition: Partition, _call: Camunda7Call, command: SendToAll) -> bytes:
+    """Return the started instances."""
+    engine = partition.engine
+
+    # A node admits a command by its name while memory is short, and counts the bytes among its arguments.
+    def deliver_message(_variables: bytes) -> bytes:
+        started = engine.send_to_all(command.message, command.receivers, command.process_ids)
+        return msgspec.json.encode([describe_instance(engine.state, it, command.returns_variables) for it in started])
+
+    return await partition.submit(deliver_message, command.message.variables)
+
+
+async def read_running(partition: Partition, _call: Camunda7Call, command: ReadRunning) -> bytes:
+    """Return an object for each instance that still runs, with its variables if the command asks for them."""
+    running: dict[int, Json] = {}
+    async with partition.reading() as state:
+        for instance in filter(None, map(state.find_instance, command.keys)):
+            running[instance.key] = {}
+            if command.returns_variables:
+                running[instance.key] = write_variables(instance.variables, instance.types)
+    return msgspec.json.encode(running)
