@@ -12,7 +12,7 @@ from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.state.listings import list_roots
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.state.state import State
@@ -24,11 +24,16 @@ _ERASED: Final = (
 )
 
 
-def mark_erased(state: State, is_erased: Callable[[int], bool]) -> None:
-    """Mark trees by their keys, in a state that is about to be saved as the beginning of new logs."""
+def list_root_keys(state: State) -> Iterator[int]:
+    """Return the keys of all running trees, also of those that are paged out."""
     pages = state.pages
     on_disk = (key for (process_id,) in pages.count("trees") for _, key, _ in pages.list_entries("trees", process_id))
-    state.erased_roots.update(filter(is_erased, chain((root.key for root in list_roots(state)), on_disk)))
+    return chain((root.key for root in list_roots(state)), on_disk)
+
+
+def mark_erased(state: State, is_erased: Callable[[int], bool]) -> None:
+    """Mark trees by their keys, in a state that is about to be saved as the beginning of new logs."""
+    state.erased_roots.update(filter(is_erased, list_root_keys(state)))
 
 
 def stop_erased(tokens: Tokens, jobs: list[Job]) -> list[Job]:

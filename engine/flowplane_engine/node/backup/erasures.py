@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.commands.erased_trees import mark_erased
+from flowplane_engine.core.commands.erased_trees import list_root_keys, mark_erased
 from flowplane_engine.node.backup.contents import ERASURES_FILE, Reason, TransferFailed
 from flowplane_engine.node.backup.outcome import run_transfer
 from flowplane_engine.node.backup.transfer import DownloadErasures, StoreErasures, Transfer
@@ -20,7 +20,7 @@ from flowplane_engine.storage.versions import PEER_ERASURES, RESTORED_ERASURES
 from flowplane_engine.support.file_errors import read_unless_lost
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterable
     from pathlib import Path
 
     from flowplane_engine.core.state.state import State
@@ -138,16 +138,35 @@ def add_peer_erasures(fetched: bytes | None, settings: Settings, origin: Origin)
     return list(own.values())
 
 
-def mark_erased_trees(state: State, restored: list[Erasure], settings: Settings, origin: Origin) -> None:
-    """Mark what these erasures or the node's own ones name. In another cluster's data, a key alone proves nothing."""
+def mark_erased_trees(
+    state: State,
+    restored: list[Erasure],
+    settings: Settings,
+    origin: Origin,
+    read_starts: Callable[[int, set[int]], Iterable[tuple[int, int]]],
+) -> None:
+    """Mark what these erasures or the node's own ones name. In another cluster's data, the start must match too."""
     key_sources, _ = find_key_sources(settings, origin)
-    digests: dict[bytes, set[str]] = {}
+    secrets = set()
+    # The starts that each digest is erased with. None stands for any start.
+    starts: dict[str, set[int | None]] = {}
     for erasure in {it.id: it for it in (*restored, *_read(settings.data / _LOCAL_FILE))}.values():
         is_foreign = erasure.has_key_conflict or key_sources.isdisjoint(erasure.key_sources)
-        if erasure.roots and erasure.is_of_cluster and not is_foreign:
-            digests.setdefault(erasure.secret, set()).update(erasure.roots)
-    if digests:
-        mark_erased(state, lambda key: any(make_digest(secret, key) in named for secret, named in digests.items()))
+        for digest, start in erasure.roots.items() if erasure.is_of_cluster else ():
+            secrets.add(erasure.secret)
+            starts.setdefault(digest, set()).add(start if is_foreign else None)
+    if not starts:
+        return
+    named = {
+        (key, start)
+        for key in list_root_keys(state)
+        for secret in secrets
+        for start in starts.get(make_digest(secret, key), ())
+    }
+    erased = {key for key, start in named if start is None}
+    if uncertain := {key for key, start in named if start}:
+        erased.update(key for key, _ in named.intersection(read_starts(state.partition, uncertain)))
+    mark_erased(state, erased.__contains__)
 
 
 async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> bytes | None:

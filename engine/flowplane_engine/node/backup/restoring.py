@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import shutil
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
@@ -20,6 +21,7 @@ from flowplane_engine.node.backup.erasures import (
     fetch_own_erasures,
     mark_erased_trees,
 )
+from flowplane_engine.node.backup.starts import read_backup_starts
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import OFFSETS, Entry, Restored, RestoredOffsets
@@ -225,8 +227,9 @@ async def restore(
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
         erasures = decode_erasures(backup.erasures or b"")
+        read_starts = partial(read_backup_starts, versions.fetched)
         for replay in () if is_move else replays.values():
-            mark_erased_trees(replay.engine.state, erasures, settings, requested)
+            mark_erased_trees(replay.engine.state, erasures, settings, requested, read_starts)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
             _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states, is_move=is_move)
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))

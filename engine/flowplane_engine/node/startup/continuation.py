@@ -15,6 +15,7 @@ from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
 from flowplane_engine.node.backup.erasures import mark_erased_trees
 from flowplane_engine.node.backup.restoring import restore_erasures
+from flowplane_engine.node.backup.starts import read_own_starts
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
 from flowplane_engine.storage.known_states import KnownStates
@@ -51,7 +52,13 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
         CannotRun, OSError: the next start tries again.
     """
     erasures = uvloop.run(restore_erasures(versions, settings))
-    mark_erased = partial(mark_erased_trees, restored=erasures, settings=settings, origin=versions.current)
+    mark_erased = partial(
+        mark_erased_trees,
+        restored=erasures,
+        settings=settings,
+        origin=versions.current,
+        read_starts=partial(read_own_starts, folder),
+    )
     try:
         known_states = KnownStates(folder)
         for partition in folder.layout.partition_ids:

@@ -13,7 +13,7 @@ from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import SCAN, result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
-from tests.view.programs import with_view
+from tests.view.programs import CRASHING_VIEW, with_view
 from tests.view.receiver import Receiver
 from tests.view.settings import list_exported
 
@@ -198,3 +198,38 @@ def test_a_history_that_is_slow_to_erase_again_shows_nothing_but_takes_its_cures
         wait_until(lambda: list_exported(receiver))
         assert client.keys() == [later, other]
         assert not any(b"canary" in request.body for request in receiver.requests)
+
+
+def erase_running(client, *keys):
+    wait_until(lambda: set(keys) <= set(client.keys()))
+    result_of(client.request("POST", "erasures", json={"instances": keys, "cancel_running": True}))
+    wait_until(lambda: set(keys).isdisjoint(client.keys()))
+
+
+@pytest.mark.faults
+def test_another_clusters_backup_needs_no_view_to_withhold_only_the_erased_jobs(tmp_path, store, prefix):
+    theirs = Prefix(store)
+    with NodeProcess(tmp_path / "theirs", "--view", "yes", *theirs.options) as node, ViewClient(node.port) as client:
+        client.deploy(ONE_TASK)
+        unrelated, in_history = client.start(), client.start()
+        wait_until(lambda: len(client.keys()) == 2)
+        node.stop()
+        node.start()
+        assert back_up(node, 1) == "done"
+        in_log = str(node.create())
+        assert back_up(node, 2) == "done"
+        assert back_up(node, 3) == "done"
+    options = "--view", "yes", *prefix.options
+    with NodeProcess(tmp_path / "ours", *options) as node, ViewClient(node.port, retries=True) as client:
+        client.deploy(ONE_TASK)
+        assert client.start() == unrelated
+        erase_running(client, unrelated)
+        restart(node, *options, "--data-epoch", "1", "--restore-from", f"{theirs.name}/2")
+        erase_running(client, in_history, in_log)
+
+        restart(
+            node, *options, "--data-epoch", "2", "--restore-from", f"{theirs.name}/3", program=("-c", CRASHING_VIEW)
+        )
+
+        assert [job["processInstanceKey"] for job in wait_until(lambda: client.take_jobs("pay"))] == [unrelated]
+        assert client.take_jobs("pay") == []
