@@ -83,6 +83,7 @@ def assert_refresh_disturbs_nothing(newcomer: BrowserUser) -> None:
     page, endpoint = newcomer.page, newcomer.page.locator("#endpoint-grpc")
     refresh = "htmx.ajax('GET', `${location.pathname}/live`, {source: '#live', target: '#live', swap: 'outerHTML'})"
     places = "[...document.querySelectorAll('[id^=live]')].map((part) => part.getBoundingClientRect().toJSON())"
+    expect(page.locator("#gauge-disk")).to_be_visible()
     page.locator("#to-operations").focus()
     history, before = page.locator("#live-history").element_handle(), page.evaluate(places)
     page.evaluate("getSelection().selectAllChildren(document.getElementById('endpoint-grpc'))")
