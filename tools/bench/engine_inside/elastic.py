@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from pyzeebe.proto import gateway_pb2 as messages
 
 from tools.bench.engine_inside.figures import Figure, table
-from tools.bench.engine_inside.measuring import PAIRS, compare_cpu, start_instances, workers
+from tools.bench.engine_inside.measuring import PAIRS, run_round, start_instances, workers
 from tools.bench.engine_inside.models import ONE_TASK, ORDER, model
 from tools.bench.engine_inside.processes import proportional_memory_mb, read_cpu_clocks
 from tools.bench.engine_inside.running_node import RunningNode
@@ -80,8 +80,17 @@ def measure_busy(program: str, folder: Path, seconds: float) -> Figure:
         for target in (node, plain):
             target.deploy(model("order", ORDER))
         with workers(node, ORDER, streams=True), workers(plain, ORDER, streams=True):
-            ratio = compare_cpu(node, plain, "order", CALLERS, seconds)
-    return Figure("a busy node's CPU with sleep on", ratio, 1.02, "x", f"against sleep off; {PAIRS} interleaved pairs")
+            ratios = [_compare_busy(node, plain, seconds / 3) for _ in range(PAIRS)]
+    method = f"against sleep off; median of {PAIRS} simultaneous pairs, from {min(ratios):.2f} to {max(ratios):.2f}"
+    return Figure("a busy node's CPU with sleep on", median(ratios), 1.02, "x", method)
+
+
+def _compare_busy(node: RunningNode, plain: RunningNode, seconds: float) -> float:
+    """Load both at once, because the machine's speed drifts by more than the goal between two rounds."""
+    options = ["--process", "order", "--callers", str(CALLERS), "--seconds", str(seconds)]
+    with ThreadPoolExecutor() as pool:
+        allowed, other = pool.map(lambda target: run_round(target, *options), (node, plain))
+    return allowed.cpu_ms / other.cpu_ms
 
 
 def measure_timers(program: str, folder: Path) -> Figure:

@@ -44,6 +44,8 @@ _UNFIT_TICKS: Final = 32
 # views whose disks fill together all delete their oldest history.
 _AMPLE_SPACE_BYTES: Final = 128 * 1024 * 1024
 _TRUNCATION_SECONDS: Final = 5.0
+# Starting a process blocks the loop, and the command that has ended a doze still waits for its answer.
+_ANSWER_FIRST_SECONDS: Final = 0.02
 _MAX_RESTART_SECONDS: Final = 60.0
 # With five views, that is one round of the peers.
 _REMEMBERED_SOURCES: Final = 4
@@ -330,6 +332,7 @@ class ViewKeeper:
                 logger.error("view_failed reason=%s", describe_failure(error))
             if self.child.is_dozing:
                 await self._node.idling.wait_for_work()
+                await asyncio.sleep(_ANSWER_FIRST_SECONDS)
                 continue
             self._node.idling.note_work()
             with suppress(OSError):

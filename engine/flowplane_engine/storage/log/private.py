@@ -68,6 +68,8 @@ class PrivateLogs:
             if not self._was_used and self._is_intact and self._server.is_running:
                 await self.reset()
                 await self._server.stop()
+                if not self._server.is_running:
+                    self._server.safety_copy.prepare()
             self._was_used = False
 
     async def connect(self) -> LogClient:
