@@ -68,7 +68,7 @@ def _serve(settings: Settings, folder: DataFolder) -> None:
     from flowplane_engine.node.process import serve  # noqa: PLC0415
 
     if bedtime := uvloop.run(serve(settings, folder, server)):
-        handover.become_waiter(bedtime, folder)
+        handover.become_waiter(bedtime, folder, settings.memory_ledger)
 
 
 def _start_log_server(folder: DataFolder) -> PrivateLogServer:

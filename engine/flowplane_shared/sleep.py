@@ -13,6 +13,8 @@ ASLEEP_FILE: Final = "asleep"
 WAKING_FILE: Final = "waking"
 # This one is JSON too. Its `doze_seconds` is above 0 while the node may doze and sleep.
 RECORD_FILE: Final = "sleep.json"
+# The control plane leaves this file for a node that it cannot tell: JSON with the revocations' `numbers` by subject.
+LEFT_REVOCATIONS_FILE: Final = "left-revocations"
 
 
 class SleepPhase(StrEnum):

@@ -251,6 +251,14 @@ class CanSleep(Protocol):
 
 
 @runtime_checkable
+class KeepsRevocations(Protocol):
+    """A backend whose region keeps revocations for a single node that does not run."""
+
+    def leave_revocations(self, cluster_id: UUID, content: str) -> None:
+        """Store what the node reads before it takes clients. It needs no fence, since it undoes no revocation."""
+
+
+@runtime_checkable
 class HasCertificates(Protocol):
     """A backend that issues its engines' certificates."""
 

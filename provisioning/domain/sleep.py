@@ -21,11 +21,13 @@ class ObservedSleep:
         phase: None if the node does not respond, or cannot doze.
         is_used: it has had an authenticated call or a timer since its last sleep.
         has_senders: it has inbound webhooks or sender keys.
+        used_since: when that use began, in seconds since 1970 by the node's clock; 0 if that is unknown.
     """
 
     phase: SleepPhase | None = None
     is_used: bool = False
     has_senders: bool = False
+    used_since: int = 0
 
     @property
     def is_away(self) -> bool:

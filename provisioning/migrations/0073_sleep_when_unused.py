@@ -49,6 +49,7 @@ DROP TRIGGER cluster_slept ON provisioning_cluster;
 DROP FUNCTION provisioning_count_sleep() CASCADE;
 """
 _FLAGS = ("sleeps_when_unused", "sleeps_with_webhooks", "is_sleep_confirmed", "is_asleep")
+_TIMES = ("asleep_since", "unchanged_since", "unchanged_until")
 
 
 class Migration(migrations.Migration):
@@ -59,7 +60,7 @@ class Migration(migrations.Migration):
             migrations.AddField("cluster", name, models.BooleanField(db_default=False, default=False, editable=False))
             for name in _FLAGS
         ),
-        migrations.AddField("cluster", "asleep_since", models.DateTimeField(editable=False, null=True)),
+        *(migrations.AddField("cluster", name, models.DateTimeField(editable=False, null=True)) for name in _TIMES),
         migrations.CreateModel(
             name="SleptTime",
             fields=[

@@ -318,6 +318,9 @@ class Cluster(OwnedByOrganization):
     is_asleep = models.BooleanField(default=False, db_default=False, editable=False)
     # Its first sleep since its last use. No running time is billed meanwhile, even while it is awake.
     asleep_since = models.DateTimeField(null=True, editable=False)
+    # Its data was the same between these times, and it slept at the second. That stays true after a wake or a loss.
+    unchanged_since = models.DateTimeField(null=True, editable=False)
+    unchanged_until = models.DateTimeField(null=True, editable=False)
     # What webhooks were told last.
     is_announced_unhealthy = models.BooleanField(default=False, db_default=False, editable=False)
     was_healthy = models.BooleanField(default=False)

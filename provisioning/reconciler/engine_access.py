@@ -20,14 +20,20 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
 from provisioning import conditions, executor, workqueue
-from provisioning.backends.base import CanSleep, ClusterBackend
-from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
+from provisioning.backends.base import CanSleep, ClusterBackend, KeepsRevocations
+from provisioning.backends.engine.access import (
+    EngineChange,
+    delete_changes,
+    encode_revocations,
+    read_changes,
+    send_revocations,
+)
 from provisioning.backends.engine.client import NodeClient
 from provisioning.domain.cells import cell_of, is_majority_of_each_cell
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.revocations import has_token_version
-from provisioning.domain.sleep import MAX_WAKE_SECONDS
+from provisioning.domain.sleep import MAX_WAKE_SECONDS, explain_inability
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.models import Cluster, Operation
 from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine
@@ -159,10 +165,21 @@ def _deliver(
     try:
         send_revocations(_reach(backend, row, node_id), revocations)
     except Temporary:
-        # Otherwise the revoked token's holder could wake it, and be served before it is told.
+        leave_revocations(row, backend, revocations)
+        # Only the node can confirm them.
         if sleeper is not None and isinstance(backend, CanSleep):
             backend.wake(sleeper, fencing_token=row.fencing_token)
         raise
+
+
+def leave_revocations(row: Cluster, backend: ClusterBackend, revocations: Sequence[tuple[str, int]]) -> None:
+    """Keep a single node from serving a revoked token between its next start and the delivery."""
+    if not isinstance(backend, KeepsRevocations) or explain_inability(row.release_id, row.size.nodes):
+        return
+    try:
+        backend.leave_revocations(row.pk, encode_revocations(revocations))
+    except (Temporary, Permanent) as error:
+        logger.warning("leaving revocations failed: %s", error.message, extra={"cluster_id": row.pk})
 
 
 def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:

@@ -24,6 +24,7 @@ from provisioning.services import ReconcileResult
 from provisioning.services.maintenance.waves.members import find_end_of_observation
 from provisioning.services.operator.sanctions import use
 from provisioning.services.stores import cluster_keys
+from tenants.services.revocations import list_revocations
 
 logger = logging.getLogger(__package__)
 
@@ -37,7 +38,7 @@ def advance(
 ) -> ReconcileResult | None:
     """Return the result if this reconciliation ends here, or None if it goes on with `action`."""
     row = inputs.row
-    # A sleeper would accept the revoked token of the client that wakes it, so not even maintenance delays this.
+    # A revocation is complete only once the node has confirmed it, and not even maintenance delays that.
     lacks_revocation = row.audience.delivery_due_at is not None
     if policy.waiting_reason(inputs.situation) and not lacks_revocation:
         return None
@@ -47,6 +48,8 @@ def advance(
         case SleepAction.SEND_SETTING:
             _send_setting(inputs, backend)
         case SleepAction.WAKE if isinstance(backend, CanSleep):
+            if lacks_revocation:
+                engine_access.leave_revocations(row, backend, list_revocations(row.audience_id))
             backend.wake(inputs.desired, fencing_token=row.fencing_token)
             return _wait_for_wake(inputs, observed, action)
         case SleepAction.SLEEP if row.asleep_since and observed.sleep.is_used:

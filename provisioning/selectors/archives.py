@@ -151,8 +151,8 @@ def point_in_time(actor: Actor, cluster_id: UUID, as_of: datetime) -> PointInTim
 
 def _find_known_until(source: ArchiveSource) -> datetime:
     """A sleeper is not asked, and a client may have woken it since it was last observed."""
-    if source.row.is_asleep and source.row.observed_at:
-        return min(source.row.observed_at, source.now)
+    if source.row.is_asleep:
+        return min(source.row.unchanged_until or source.row.created_at, source.now)
     return source.now
 
 

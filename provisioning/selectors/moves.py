@@ -14,11 +14,11 @@ from django.db.models import Count
 
 from common.errors import Temporary
 from provisioning import executor
-from provisioning.backends.engine.stores.archive import LogArchive, RestorePoint
+from provisioning.backends.engine.stores.archive import DamagedManifest, LogArchive, RestorePoint
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.domain import placement
-from provisioning.domain.enums import OPEN_STATES, BackupState
+from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind
 from provisioning.errors import NoRegionAvailable
 from provisioning.models import IS_MANAGED, Backup, Cluster, Move, Region
 
@@ -84,7 +84,7 @@ def bucket_of(region: Region, *, is_second_site: bool = False) -> Bucket:
 
 @dataclass(frozen=True, slots=True)
 class RecoverySource:
-    """The newest data of a cluster that a store has."""
+    """The newest data of a cluster that a store has. `at` is the last time at which the cluster had that data."""
 
     at: datetime
     data: RestorePoint | Backup
@@ -116,8 +116,31 @@ def _find_newest(row: Cluster, *, is_second_site: bool) -> RecoverySource | None
         backups = backups.undamaged()
     for backup in backups.filter(created_at__gt=point.at) if point else backups:
         if any(bucket.keys(f"{row.pk}/1/{backup.number}/manifest.json")):
-            return RecoverySource(backup.taken_at, backup, is_second_site)
-    return RecoverySource(point.at, point, is_second_site) if point else None
+            return RecoverySource(_extend_by_sleep(row, backup.taken_at), backup, is_second_site)
+    if point is None:
+        return None
+    # The second site may lack the last restore points.
+    archived_until = None if is_second_site else _find_archived_until(row, LogArchive(bucket, row.pk))
+    return RecoverySource(max(_extend_by_sleep(row, point.at), archived_until or point.at), point, is_second_site)
+
+
+def _extend_by_sleep(row: Cluster, at: datetime) -> datetime:
+    """Return until when the data of a time is known to have stayed the same."""
+    if row.unchanged_since and row.unchanged_until and row.unchanged_since <= at:
+        return max(at, row.unchanged_until)
+    return at
+
+
+def _find_archived_until(row: Cluster, archive: LogArchive) -> datetime | None:
+    """Return when it was last seen asleep with its archive on. A node archives everything before it sleeps."""
+    until = row.unchanged_until
+    if until is None or not row.archive_days:
+        return None
+    if row.operations.filter(kind=OperationKind.SET_ARCHIVE, created_at__gte=until).exists():
+        return None
+    with suppress(DamagedManifest):
+        return until if archive.extend_last(until, ends=None) else None
+    return None
 
 
 def read_placement(cluster_id: UUID) -> int:

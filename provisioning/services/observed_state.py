@@ -40,7 +40,7 @@ from provisioning.errors import (
 )
 from provisioning.models import Cluster
 from provisioning.policy.kinds import ROLLOUT_TIMEOUT
-from provisioning.services import start_attempts
+from provisioning.services import observed_sleep, start_attempts
 from provisioning.services.notifications.webhook_events import announce_health
 from provisioning.services.operation_progress import is_resize_final
 from provisioning.services.outcomes import ReconcileResult
@@ -63,11 +63,14 @@ def write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> None
     if fields["unavailable_since"] and _is_failing_over(inputs, result):
         due = FAILOVER_POLL_SECONDS if due is None else min(due, FAILOVER_POLL_SECONDS)
     is_unhealthy = changed.get("is_announced_unhealthy")
-    with nullcontext() if is_unhealthy is None else transaction.atomic():
+    used_since = observed_sleep.find_start_of_use(inputs, result.observed)
+    with nullcontext() if is_unhealthy is None and used_since is None else transaction.atomic():
         if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
             raise Fenced("Another reconciliation took over.")
         if is_unhealthy is not None:
             announce_health(row, is_unhealthy=is_unhealthy)
+        if used_since is not None:
+            observed_sleep.bill_missed_use(row, since=used_since)
 
 
 def _start_of_pause(inputs: read.ReconcileInput) -> datetime:
@@ -184,7 +187,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     is_start = isinstance(result.action, planner.StartEngine) and result.executed
     fields |= start_attempts.fields_after(inputs, observed, result.action if result.executed else None)
     fields |= _loss_fields(result)
-    fields |= _sleep_fields(inputs, observed)
+    fields |= observed_sleep.fields_after(inputs, result)
     fields |= _deadline_fields(inputs, result, is_start=is_start)
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
@@ -221,18 +224,6 @@ def _loss_fields(result: ReconcileResult) -> dict[str, Any]:
     if is_carried_out or observed.available:
         fields["loss_accepted_at"] = None
     return fields
-
-
-def _sleep_fields(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> dict[str, Any]:
-    """Stop billing the running time at a sleep. A wake alone does not start it again, because anybody can cause one."""
-    if observed is None:
-        return {}
-    since = inputs.row.asleep_since
-    if observed.sleep.is_away:
-        since = since or inputs.now
-    elif observed.sleep.is_used or not inputs.desired.sleeps_when_unused:
-        since = None
-    return {"is_asleep": observed.sleep.is_away, "asleep_since": since}
 
 
 def _count_failures(row: Cluster, result: ReconcileResult) -> int:

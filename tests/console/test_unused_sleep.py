@@ -5,9 +5,12 @@ from datetime import timedelta
 import pytest
 
 from billing.enums import Meter
+from billing.models import UsageSpan
 from billing.pricing.periods import Period
+from billing.services.usage.periods import close_period
 from provisioning import services
 from provisioning.models import Cluster, SleptTime
+from provisioning.services.observed_sleep import bill_missed_use
 from tenants.db_time import database_now
 from tests.billing.rows import make_price_book
 from tests.console.pages import page, text_of
@@ -84,3 +87,21 @@ def test_the_usage_page_shows_what_sleep_has_saved(browser, alice, orders):
 
     assert SleptTime.objects.get(month=present.previous.month).seconds == 36_000
     assert "€10.00" in text_of(browser(alice), url)
+
+
+@pytest.mark.parametrize(("is_closed", "billed_hours"), [(False, 4), (True, 0)])
+def test_a_use_that_flowplane_has_missed_is_billed_unless_its_month_is_closed(orders, is_closed, billed_hours):
+    present = Period.at(database_now())
+    use_system_role()
+    cluster = Cluster.objects.filter(pk=orders.row.pk)
+    cluster.update(asleep_since=present.since - timedelta(hours=10), was_healthy=True)
+    spans = UsageSpan.objects.filter(resource=orders.row.pk, meter=Meter.RUNNING_TIME)
+    spans.delete()
+    if is_closed:
+        close_period(period=present.previous)
+    cluster.update(asleep_since=None)
+
+    bill_missed_use(orders.row, since=present.since - timedelta(hours=4))
+
+    assert spans.get().since == present.since - timedelta(hours=billed_hours)
+    assert SleptTime.objects.get(month=present.previous.month).seconds == (10 - billed_hours) * 3600

@@ -1,6 +1,7 @@
 """An unused cluster sleeps in the whole product, and only its clients and its operations wake it."""
 
 import re
+import time
 from datetime import UTC, datetime
 from itertools import chain
 from uuid import UUID, uuid4
@@ -50,9 +51,12 @@ class Sleeper:
         return wait_until(lambda: self.customer.api("GET", self.path)["is_asleep"] and self.read_mark(), "The sleep")
 
     def is_billed(self):
-        query = "SELECT FROM billing_usagespan WHERE resource_id = %s AND meter = 'running_time' AND until IS NULL"
+        return self.find_billed_since() is not None
+
+    def find_billed_since(self):
+        query = "SELECT min(since) FROM billing_usagespan WHERE resource_id = %s AND meter = %s AND until IS NULL"
         with self.stack.superuser() as database:
-            return bool(database.execute(query, [self.id]).rowcount)
+            return database.execute(query, [self.id, "running_time"]).fetchone()[0]
 
     def post(self, path, **options):
         url = self.variables["ZEEBE_REST_ADDRESS"].rstrip("/") + path
@@ -117,12 +121,19 @@ def test_a_backup_and_a_revocation_wake_it_free_of_charge(stack, sleeper):
     assert not sleeper.is_billed()
 
 
-def test_a_stock_client_wakes_it_without_flowplane(stack, sleeper):
+def test_a_stock_client_wakes_it_without_flowplane_and_is_billed_from_then(stack, sleeper):
     token = stack.access_token(sleeper.variables)
     sleeper.wait_for_sleep()
 
     with stack.without(*PRODUCT):
         assert topology(sleeper.variables, token).brokers
+        used_since = sleeper.node.report().sleep.used_since
+        sleeper.node.allow_dozing(300)
+        wait_until(lambda: time.time() > used_since + 1, "The next second")
+
+    billed_since = wait_until(sleeper.find_billed_since, "The bill")
+    sleeper.node.allow_dozing(3)
+    assert billed_since.timestamp() == used_since
 
 
 def test_a_webhook_wakes_it_unless_it_is_suspended(stack, sleeper):

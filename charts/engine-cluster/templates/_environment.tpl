@@ -76,6 +76,12 @@
     fieldRef:
       apiVersion: v1
       fieldPath: metadata.uid
+{{- /* Flowplane adds this annotation if tokens are revoked while the node has no pod. */}}
+- name: FLOWPLANE_ENGINE_REVOCATIONS
+  valueFrom:
+    fieldRef:
+      apiVersion: v1
+      fieldPath: metadata.annotations['flowplane.dev/revocations']
 {{- end }}
 {{- if include "engine-cluster.usesProxy" . }}
 {{- include "shared.proxyVariables" (dict "proxy" .Values.outboundProxy "prefix" "FLOWPLANE_ENGINE_") }}

@@ -215,7 +215,7 @@ def connect_parts(
     sleeper = None
     if isinstance(node, SingleNode) and cells is None and not settings.is_test:
         watched = WatchedParts(node, server, verifier, view, keeper, archiver, rotation)
-        sleeper = Sleeper(Dozer(watched, folder.path), port, settings)
+        sleeper = Sleeper(Dozer(watched, folder.path), port, access, settings)
         status.describe_sleep = sleeper.describe
         http.explain_sleep = sleeper.explain
     management = ManagementServer(

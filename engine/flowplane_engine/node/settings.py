@@ -104,6 +104,8 @@ class Settings:
     sealed_for: int
     placement: int | None
     pod_uid: str
+    revocations: str
+    memory_ledger: str
     owner_url: str
     requires_data: bool
     is_new_cell: bool
@@ -224,6 +226,8 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=parse_count)
     add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=parse_count, default="0")
     add("pod-uid", "ID", "the id of this node's pod, which its region removes for a sleep (none)")
+    add("revocations", "JSON", "revocations that a single node has missed while it did not run (none)")
+    add("memory-ledger", "FILE", "a sleeping node wakes only if this file of its region shows room for it (always)")
     add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=parse_count)
     add("owner-url", "URL", "where else to ask for the number in PREFIX/owner", type=parse_url)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=parse_yes, default="no")
@@ -320,6 +324,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         sealed_for=args.sealed_for,
         placement=args.placement,
         pod_uid=args.pod_uid or "",
+        revocations=args.revocations or "",
+        memory_ledger=args.memory_ledger or "",
         owner_url=args.owner_url or "",
         requires_data=args.require_data,
         is_new_cell=args.new_cell,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -45,6 +46,11 @@ def send_revocations(client: NodeClient, revocations: Sequence[tuple[str, int]])
         is_stored, after = response.get("revoked_through") == through, through
     if not is_stored:
         raise Temporary("The engine has not stored a revocation.")
+
+
+def encode_revocations(revocations: Sequence[tuple[str, int]]) -> str:
+    """Return the form in which a node reads them at its start."""
+    return json.dumps({"numbers": dict(revocations)}, separators=(",", ":"))
 
 
 def read_changes(client: NodeClient) -> list[EngineChange]:

@@ -428,7 +428,13 @@ def read_sleep(status: dict[str, Any]) -> ObservedSleep:
     """Return what a node's status says about its rest."""
     if status.get("sleep") not in list(SleepPhase):
         return ObservedSleep()
-    return ObservedSleep(SleepPhase(status["sleep"]), status.get("is_used") is True, status.get("has_senders") is True)
+    used_since = status.get("used_since")
+    return ObservedSleep(
+        SleepPhase(status["sleep"]),
+        is_used=status.get("is_used") is True,
+        has_senders=status.get("has_senders") is True,
+        used_since=used_since if type(used_since) is int else 0,
+    )
 
 
 def restore_from(data: DesiredData) -> str:

@@ -38,6 +38,7 @@ from provisioning.backends.kubernetes.data_checks import (
 )
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
+from provisioning.backends.kubernetes.left_revocations import leave_revocations
 from provisioning.backends.kubernetes.node_states import query_nodes
 from provisioning.backends.kubernetes.objects.events import ENGINE_WARNINGS, find_warned_clusters
 from provisioning.backends.kubernetes.objects.kinds import (
@@ -315,6 +316,10 @@ class KubernetesBackend:
         """See `CanSleep`. A node that has only closed its port opens it again within a minute."""
         fenced = self._writer.acquire(desired, fencing_token)
         sleep.wake(self._api, fenced, read_workload(self._api, desired.cluster_id))
+
+    def leave_revocations(self, cluster_id: UUID, content: str) -> None:
+        """See `KeepsRevocations`."""
+        leave_revocations(self._api, cluster_id, content)
 
     def retire(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         """See `ClusterBackend`. Desired nodes are left alone. A deleted claim stays until its pod is gone."""

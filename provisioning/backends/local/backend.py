@@ -10,6 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import Temporary
+from flowplane_shared.sleep import LEFT_REVOCATIONS_FILE
 from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.cluster import backup_nodes, choose_backup_node
@@ -33,6 +34,7 @@ from provisioning.backends.local.files import (
 from provisioning.backends.local.inventory import describe_resources, take_inventory
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.logs import read_excerpt
+from provisioning.backends.local.memory_ledger import prepare_ledger, refresh_ledger
 from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.sealing_keys import SEALING_KEYS_DRIFT, ensure_sealing_keys, has_outdated_keys
@@ -159,6 +161,7 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             cluster.reservation.unlink(missing_ok=True)
+        refresh_ledger(self._region, self._settings)
 
     @translate_os_errors()
     def start(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
@@ -186,12 +189,14 @@ class LocalBackend:
                 write_manifest(desired, cluster)
             for node_id in nodes:
                 stopping.request_stop(cluster.node(node_id))
+        refresh_ledger(self._region, self._settings)
 
     @translate_os_errors()
     def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:
         """See `CanSleep`. The node's process stays, as a small program that waits on its port."""
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
+            prepare_ledger(self._region, cluster, self._settings)
             return node_of(cluster.node(0)).sleep() is not None
 
     @translate_os_errors()
@@ -201,6 +206,13 @@ class LocalBackend:
         with fence.acquire(cluster, fencing_token):
             if (record := find_running(cluster.node(0))) is not None:
                 wake_node(cluster.node(0).data, record.ports.grpc)
+
+    @translate_os_errors()
+    def leave_revocations(self, cluster_id: UUID, content: str) -> None:
+        """See `KeepsRevocations`."""
+        node = self._region.cluster(cluster_id).node(0)
+        if node.has_data:
+            write_atomically(node.data / LEFT_REVOCATIONS_FILE, content.encode(), mode=0o644)
 
     @translate_os_errors()
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -224,6 +236,7 @@ class LocalBackend:
         with fence.acquire(cluster, fencing_token):
             for folder in folders:
                 stopping.retire_node(folder)
+        refresh_ledger(self._region, self._settings)
 
     @translate_os_errors()
     def back_up(self, desired: DesiredCluster, *, fencing_token: int) -> None:
@@ -307,6 +320,7 @@ class LocalBackend:
             for folder in self._region.folders(cluster_id):
                 stopping.kill_cluster(folder)
                 stopping.remove_cluster(folder, self._region)
+        refresh_ledger(self._region, self._settings)
         return True
 
     def list_resources(self, cluster_id: UUID) -> Sequence[str]:

@@ -6,8 +6,10 @@ import os
 import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from enum import Enum, auto
 from itertools import islice
 from pathlib import Path
+from typing import NamedTuple
 from uuid import UUID
 
 from flowplane_shared.sleep import SleepPhase
@@ -31,6 +33,20 @@ MAX_COUNTED_FILES = 5000
 BLOCK_BYTES = 512
 
 
+class _Rank(Enum):
+    """Which memory a start may take."""
+
+    NEW = auto()  # it leaves the room that is kept for wakes
+    SLEEPER = auto()  # it has crashed or could not wake, and may take that room
+    CRASHED = auto()  # it never sleeps, and sleepers that have woken while it was down must not keep it down
+
+
+class _Reservation(NamedTuple):
+    mib: int
+    process: ProcessId
+    data: Path
+
+
 def check_capacity(
     desired: DesiredCluster,
     cluster: ClusterFolder,
@@ -47,9 +63,7 @@ def check_capacity(
     # What is reserved is not checked again: the nodes were stopped on that promise.
     needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
     if needed_mib > held_mib:
-        # A wake is never refused, so woken clusters may exceed the budget. That must not keep another one down.
-        is_restart = not desired.sleeps_when_unused and all(map(_has_crashed, starting))
-        _require_memory(needed_mib, region, settings, freed_mib=held_mib, is_restart=is_restart)
+        _require_memory(needed_mib, region, settings, freed_mib=held_mib, rank=_rank_start(desired, starting))
     if desired.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         has_disk = {*starting} <= {*cluster.nodes()} and desired.disk_mib <= _disk_per_node(cluster.ports)
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
@@ -67,6 +81,12 @@ def check_capacity(
         unused = {port for node_id in left_out for port in ports.of_node(desired.size, node_id)}
         require_free(sorted(needed - unused))
     return ports
+
+
+def _rank_start(desired: DesiredCluster, starting: Sequence[NodeFolder]) -> _Rank:
+    if not all(map(_has_crashed, starting)):
+        return _Rank.NEW
+    return _Rank.SLEEPER if desired.sleeps_when_unused else _Rank.CRASHED
 
 
 def _has_crashed(node: NodeFolder) -> bool:
@@ -153,7 +173,7 @@ def _held_mib(folder: Path, region: RegionFolder) -> int:
     """Return the part of a cluster's reserved memory that none of its running nodes accounts for."""
     if not (reserved_mib := _reserved(folder, "memory_mib")):
         return 0
-    return max(0, reserved_mib - sum(mib for mib, _ in _memory_reservations(region, within=folder)))
+    return max(0, reserved_mib - sum(node.mib for node in _memory_reservations(region, within=folder)))
 
 
 def _disk_per_node(ports_file: Path) -> int:
@@ -163,7 +183,7 @@ def _disk_per_node(ports_file: Path) -> int:
 def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, settings: LocalSettings) -> None:
     """Raise `NoCapacity` unless the new engine fits after the former engine's reservations are released."""
     former, successor = region.folders(desired.cluster_id)
-    freed_mib = sum(mib for mib, _ in _memory_reservations(region, within=former.path))
+    freed_mib = sum(node.mib for node in _memory_reservations(region, within=former.path))
     needed_mib = desired.size.nodes * desired.size.memory_mib
     _require_memory(needed_mib, region, settings, freed_mib=freed_mib)
     _require_disk(desired, map(successor.node, desired.node_ids), region)
@@ -173,14 +193,23 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
 
 
 def _require_memory(
-    needed_mib: int, region: RegionFolder, settings: LocalSettings, *, freed_mib: int = 0, is_restart: bool = False
+    needed_mib: int, region: RegionFolder, settings: LocalSettings, *, freed_mib: int = 0, rank: _Rank = _Rank.NEW
 ) -> None:
-    reserved = list(_memory_reservations(region, sleeper_share=settings.sleeper_percent / 100, is_restart=is_restart))
+    awake = []
+    asleep_mib = []
+    for node in _memory_reservations(region):
+        if find_phase(node.data, node.process) is SleepPhase.ASLEEP:
+            asleep_mib.append(node.mib)
+        elif rank is not _Rank.CRASHED or not may_sleep(node.data):
+            awake.append(node)
     budget_mib = settings.memory_budget_mib
     if budget_mib is None:
-        free_mib = read_available_mib() - sum(max(0, mib - process.resident_mib()) for mib, process in reserved)
+        free_mib = read_available_mib() - sum(max(0, node.mib - node.process.resident_mib()) for node in awake)
     else:
-        free_mib = budget_mib - sum(mib for mib, _ in reserved)
+        free_mib = budget_mib - sum(node.mib for node in awake)
+    if rank is _Rank.NEW:
+        # The share of a few sleepers would be too small for any of them to wake.
+        free_mib -= max([sum(asleep_mib) * settings.sleeper_percent // 100, *asleep_mib])
     free_mib += freed_mib - sum(_held_mib(path.parent, region) for path in region.engines.glob(f"*/{RESERVATION}"))
     if free_mib < needed_mib:
         raise NoCapacity(
@@ -192,20 +221,15 @@ def _require_memory(
         )
 
 
-def _memory_reservations(
-    region: RegionFolder, *, within: Path | None = None, sleeper_share: float = 1, is_restart: bool = False
-) -> Iterator[tuple[int, ProcessId]]:
-    """Yield the reserved MiB and the id of each running process, in the whole region or `within` one folder."""
+def _memory_reservations(region: RegionFolder, *, within: Path | None = None) -> Iterator[_Reservation]:
+    """Yield the reservation of each running process, in the whole region or `within` one folder."""
     for path in region.state_files("engine.json"):
         # One damaged record must not block the other clusters.
         with suppress(RegionUnreachable):
             record = read_json(path)
             process = ProcessId.from_record(record)
             if process is not None and process.is_alive() and path.is_relative_to(within or region.path):
-                if is_restart and may_sleep(path.parent / "data"):
-                    continue
-                is_asleep = find_phase(path.parent / "data", process) is SleepPhase.ASLEEP
-                yield round(int(record["memory_mib"]) * (sleeper_share if is_asleep else 1)), process
+                yield _Reservation(int(record["memory_mib"]), process, path.parent / "data")
 
 
 def _require_disk(

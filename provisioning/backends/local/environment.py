@@ -49,6 +49,8 @@ def build_environment(
         values["MEMORY_SIZE"] = desired.size.memory_mib
     if supports(desired.release.version, Feature.MOVES):
         values |= _placement_values(desired.placement)
+    if desired.size.nodes == 1 and supports(desired.release.version, Feature.SLEEP):
+        values["MEMORY_LEDGER"] = RegionFolder(settings.region_home).memory_ledger
     if desired.console_url and supports(desired.release.version, Feature.ALERT_CHANNELS):
         values["CONSOLE_URL"] = desired.console_url
     if desired.token_url and supports(desired.release.version, Feature.HTTP_BASIC):

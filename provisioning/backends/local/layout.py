@@ -232,6 +232,14 @@ class RegionFolder:
     def capacity_lock(self) -> Path:
         return self.locks / "admission.lock"
 
+    @property
+    def memory_ledger(self) -> Path:
+        return self.path / "memory-ledger"
+
+    @property
+    def memory_ledger_lock(self) -> Path:
+        return self.path / "memory-ledger.lock"
+
     def cluster(self, cluster_id: uuid.UUID) -> ClusterFolder:
         """Return the folder in use.
 

@@ -23,7 +23,7 @@ class LocalSettings:
         releases: the engine releases that are installed, and the program that runs a node of each.
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
         memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.
-        sleeper_percent: how much of a sleeping cluster's memory stays reserved.
+        sleeper_percent: how much of the sleeping clusters' memory stays free for wakes.
         private_networks: those that webhooks, exports, sources and connectors may reach besides public ones.
             Connectors let tenants read the responses.
         proxy: for their connections.

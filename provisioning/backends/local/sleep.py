@@ -43,5 +43,10 @@ def wake_node(data: Path, port: int) -> None:
     """Connect as any client would. The rename starts the wake's time limit, even if the process hangs."""
     with suppress(FileNotFoundError):
         (data / ASLEEP_FILE).rename(data / WAKING_FILE)
+    wake_listener(port)
+
+
+def wake_listener(port: int) -> None:
+    """Wake the node that sleeps on a cluster's client port, if there is one."""
     with suppress(OSError):
         socket.create_connection((LOOPBACK, port), _CONNECT_SECONDS).close()

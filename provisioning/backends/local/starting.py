@@ -23,12 +23,14 @@ from provisioning.backends.local.environment import build_environment
 from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, remove, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.lost_folders import find_lost_folders, list_used_cells
+from provisioning.backends.local.memory_ledger import assigning_memory
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.ports import ClusterPorts, read_ports
 from provisioning.backends.local.record import EngineRecord, find_running, has_cell_data
 from provisioning.backends.local.sealing_keys import ensure_sealing_keys
 from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
+from provisioning.backends.local.sleep import wake_listener
 from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.store_access import LocalStoreAccess, read_key_file, write_key_file
 from provisioning.backends.local.tls import KeyPairFiles, copy_authorities, ensure_certificate, names_in_certificate
@@ -81,6 +83,9 @@ class EngineStarter:
         try:
             self._start(nodes)
         except (OSError, Permanent, PortTaken, RegionUnreachable) as error:
+            if isinstance(error, PortTaken) and self.desired.placement.number:
+                # The engine that a recovery has replaced may sleep on the port. It exits as soon as it wakes.
+                wake_listener(error.details["port"])
             if self.desired.size.replication_factor == 1 or not self.desired.requires_data:
                 raise
             for node in nodes:
@@ -100,7 +105,7 @@ class EngineStarter:
         if access.has_key_file(self.desired.release.version):
             store_key = access.prepare_start(self.desired.cluster_id, read_key_file(self.cluster))
         # The nodes must be running before the next capacity check, or two engines could get the same resources.
-        with exclusive_lock(self.settings.capacity_lock):
+        with assigning_memory(self.region, self.settings):
             with ExitStack() as locks:
                 for node in nodes:
                     locks.enter_context(_holding_lock(node))
@@ -121,7 +126,7 @@ class EngineStarter:
         if any(record and record.stopping_seconds(node) is None for node, record in others):
             self._require_shared_files()
         load_authority(self.settings.ca_cert, self.settings.ca_key)
-        with exclusive_lock(self.settings.capacity_lock):
+        with assigning_memory(self.region, self.settings):
             capacity.reserve(self.desired, self.cluster, self.region, self.settings)
 
     def renew_certificate(self, authority: Authority) -> None:

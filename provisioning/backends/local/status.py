@@ -60,7 +60,7 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
             if (phase := saved["sleep"]["phase"]) not in (None, SleepPhase.OFF):
                 # The watch asks such a node rarely. The age still tells the caller that a watch runs.
                 return ask_for_report(node, process), age_seconds
-            report = replace(report, sleep=ObservedSleep(phase and SleepPhase(phase), saved["sleep"]["is_used"]))
+            report = replace(report, sleep=ObservedSleep(**saved["sleep"] | {"phase": phase and SleepPhase(phase)}))
             # JSON has no tuples.
             state, message = report.history
             damaged = tuple((number, found_at) for number, found_at in report.damaged_backups)

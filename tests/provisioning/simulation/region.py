@@ -227,6 +227,17 @@ class SimulatedRegion(FakeRegion):
     def wake(self, desired, *, fencing_token):
         self._engine_of(desired, fencing_token).wake()
 
+    def leave_revocations(self, cluster_id, content):
+        engine = self.engines.get(cluster_id)
+        version = re.search(r"version-(\d+)", content)
+        if (
+            engine
+            and version
+            and not self.is_unreachable
+            and (engine.nodes[0].is_asleep or not engine.nodes[0].is_running)
+        ):
+            engine.nodes[0].revoked_below_version = int(version[1])
+
     def retire(self, desired, nodes, *, fencing_token):
         self.stop(desired, nodes, fencing_token=fencing_token)
         engine = self.engines[desired.cluster_id]

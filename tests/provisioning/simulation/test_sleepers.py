@@ -3,12 +3,14 @@
 import pytest
 
 from billing.models import InstanceGap, UsageSpan
-from provisioning import services
+from provisioning import reconciler, services
 from provisioning.models import Cluster, ClusterReading, ClusterUse, Region
 from provisioning.monitoring import readings
 from provisioning.reconciler import engine_access
+from provisioning.selectors.moves import find_recovery_source
 from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
+from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.histories import let_sleep, run_history_of_sleeper, start_sleeper
 from tests.provisioning.simulation.world import HOUR
 
@@ -143,3 +145,36 @@ def test_the_clock_process_wakes_it_for_a_revocation_without_a_worker(world, jud
         engine_access.deliver_due()
 
     assert not world.engine.nodes[0].accepts(audience.token_version, audience.revocation_number)
+
+
+@pytest.mark.parametrize("is_clock_first", [True, False])
+def test_it_wakes_with_the_revocations_of_its_sleep(world, judge, is_clock_first):
+    audience = world.row.audience
+    services.revoke_access(actor=world.actor, cluster_id=world.cluster_id)
+
+    if is_clock_first:
+        engine_access.deliver_due()
+    else:
+        reconciler.reconcile_once(world.cluster_id)
+
+    assert world.engine.wakes == 1
+    assert not world.engine.nodes[0].accepts(audience.token_version, audience.revocation_number)
+
+
+@pytest.mark.parametrize("change", ["none", "use", "restore"])
+def test_a_backup_of_its_sleep_counts_until_it_was_last_seen_asleep(world, judge, change):
+    judge.send_at_rest("back_up")
+    if change == "use":
+        world.has_clients = True
+        world.run(10)
+    if change == "restore":
+        judge.send_at_rest("restore_backup")
+    let_sleep(world)
+    world.run(600)
+    seen_at = world.row.observed_at
+    taken_at = world.row.backups.latest("number").taken_at
+
+    faults.cause(world, "lost_region")
+    world.run(10)
+
+    assert find_recovery_source(world.row, "south").at == (seen_at if change == "none" else taken_at)

@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.node.management_server import declare_route, json_response, read_number, refuse_parameter
 
 if TYPE_CHECKING:
@@ -60,6 +62,16 @@ class AccessRoutes:
             "revoked_below_version": self._revocations.below_version,
             "unaudited_changes": self._journal.count_ended(),
         }
+
+    def take_left(self, content: bytes) -> None:
+        """Add the revocations that the control plane has left in the region. It sends them again in any case."""
+        if not content:
+            return
+        try:
+            with self.revoking():
+                self._revocations.merge(content)
+        except (msgspec.MsgspecError, UnicodeError):
+            logger.error("revocations_unreadable")
 
     async def _revoke(self, query: Query) -> HttpResponse:
         after = read_number(query, "after")

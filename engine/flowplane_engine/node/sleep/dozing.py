@@ -103,7 +103,7 @@ class Dozer:
         if doze_seconds == self.record.doze_seconds:
             return
         self.record.doze_seconds = doze_seconds
-        self.record.is_used = True
+        self._note_use(time.time())
         self._node.idling.end()
         self._is_allowed.clear()
         if doze_seconds:
@@ -170,8 +170,6 @@ class Dozer:
             self.parts.view.on_workers = self._note_workers
             node.idling.listeners.append(self._follow_idling)
             node.freeze.listeners.append(node.idling.end)
-            for replica in node.replicas.values():
-                replica.listeners.append(self._follow_log)
 
     def _hold(self, minutes: float) -> None:
         self._awake_until = max(self._awake_until, time.time() + minutes * self.minute)
@@ -180,6 +178,7 @@ class Dozer:
         self._needed_until = max(self._needed_until, at + schedule.SLEEP_MINUTES * self.minute)
         if not self.record.is_used:
             self.record.is_used = True
+            self.record.used_since = math.ceil(at)
             self.save()
 
     def _note_work(self) -> None:
@@ -193,9 +192,7 @@ class Dozer:
         return sum(replica.log.last_position for replica in self._node.replicas.values())
 
     def _follow_log(self, _replica: object) -> None:
-        # While the node is awake, the regular check is soon enough.
-        if self._node.idling.is_on:
-            self._look_for_work()
+        self._look_for_work()
 
     def _look_for_work(self) -> None:
         if self._position != self._read_position():
@@ -231,6 +228,12 @@ class Dozer:
     # Dozing -----------------------------------------------------------------------------------------------------------
 
     def _follow_idling(self) -> None:
+        # While the node is awake, the regular check finds work soon enough, and costs its commands nothing.
+        for replica in self._node.replicas.values():
+            # A new list, because the replica may be calling its listeners right now.
+            replica.listeners = [listener for listener in replica.listeners if listener != self._follow_log]
+            if self.is_dozing:
+                replica.listeners.append(self._follow_log)
         if not self.is_dozing:
             logger.info("doze_ended")
             self._hold(1)

@@ -46,16 +46,16 @@ def delete_marks(data: Path) -> None:
             (data / name).unlink()
 
 
-def become_waiter(bedtime: Bedtime, folder: DataFolder) -> NoReturn:
+def become_waiter(bedtime: Bedtime, folder: DataFolder, memory_ledger: str) -> NoReturn:
     """Replace this process, whose node has stopped."""
     for descriptor in (bedtime.listener, *folder.locks):
         os.set_inheritable(descriptor, True)
     waiter = [sys.executable, "-I", "-S", str(Path(__file__).with_name("waiter.py"))]
     numbers = ",".join(map(str, (bedtime.wake_at, bedtime.listener, *folder.locks)))
-    marks = [str(folder.path / ASLEEP_FILE), str(folder.path / WAKING_FILE)]
+    files = [str(folder.path / ASLEEP_FILE), str(folder.path / WAKING_FILE), memory_ledger]
     engine = [*python_command("flowplane_engine"), *sys.argv[1:]]
     environment = os.environ | {_LISTENER: str(bedtime.listener), _RELEASE: __version__}
-    os.execve(sys.executable, [*waiter, numbers, *marks, *engine], environment)  # noqa: S606 - our own program
+    os.execve(sys.executable, [*waiter, numbers, *files, *engine], environment)  # noqa: S606 - our own program
 
 
 def notice_wake() -> bool:

@@ -21,6 +21,7 @@ class SleepRecord(msgspec.Struct):
     Attributes:
         doze_seconds: how long after its last work the node dozes; 0 if it never does.
         is_used: it has had an authenticated call or has written its log since its last sleep.
+        used_since: when that use began.
         is_asleep: it has agreed to sleep, so its next start is a wake.
         checked_at, check_at: when the view has last run for a duty, and when it must do so next.
         closed_pod, closed_until, wake_at: the pod that waits for its removal, and what it has promised.
@@ -28,6 +29,7 @@ class SleepRecord(msgspec.Struct):
 
     doze_seconds: int = 0
     is_used: bool = True
+    used_since: int = 0
     is_asleep: bool = False
     worked_at: float = 0
     checked_at: float = 0

@@ -5,17 +5,19 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.management_server import declare_route, json_response, read_number
 from flowplane_engine.node.sleep import handover, schedule
 from flowplane_engine.protocol.duties import Obstacle
-from flowplane_shared.sleep import SleepPhase
+from flowplane_shared.sleep import LEFT_REVOCATIONS_FILE, SleepPhase
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from flowplane_engine.node.audit.access_routes import AccessRoutes
     from flowplane_engine.node.management_server import Query, Routes
     from flowplane_engine.node.moves.client_port import ClientPort
     from flowplane_engine.node.server.http import HttpResponse
@@ -42,18 +44,20 @@ class Sleeper:
         bedtime: what the waiter needs, once this process has agreed to become one.
     """
 
-    def __init__(self, dozer: Dozer, port: ClientPort, settings: Settings) -> None:
+    def __init__(self, dozer: Dozer, port: ClientPort, access: AccessRoutes, settings: Settings) -> None:
         self.stop_node: Callable[[], None] = lambda: None
         self.bedtime: handover.Bedtime | None = None
         self._dozer = dozer
         self._record = dozer.record
         self._server = dozer.parts.server
         self._port = port
+        self._access = access
         self._settings = settings
         self._deciding = asyncio.Lock()
         self._is_closed = asyncio.Event()
         self._server.inherited_listener = handover.take_listener()
         self._server.is_accepting = not self._record.doze_seconds
+        self._take_left_revocations()
         if settings.pod_uid and settings.pod_uid == self._record.closed_pod:
             port.is_withheld = True
             self._is_closed.set()
@@ -68,8 +72,12 @@ class Sleeper:
 
     def describe(self) -> dict[str, Any]:
         """Return its part of the node's status."""
-        state = self._find_state()
-        return {"sleep": state, "is_used": self._record.is_used, "has_senders": self._dozer.duty.has_senders}
+        return {
+            "sleep": self._find_state(),
+            "is_used": self._record.is_used,
+            "used_since": self._record.used_since,
+            "has_senders": self._dozer.duty.has_senders,
+        }
 
     def explain(self) -> dict[str, Any]:
         """Return why the node is not asleep, for its team."""
@@ -84,11 +92,18 @@ class Sleeper:
         node = self._dozer.parts.node
         while node.state == "starting":
             await asyncio.sleep(_POLL_SECONDS)
+        self._take_left_revocations()
         self._server.resume_accepting()
         handover.delete_marks(self._settings.data)
         if self._record.is_asleep and not self._is_closed.is_set():
             self._note_wake()
         await asyncio.gather(self._dozer.run(), self._reopen())
+
+    def _take_left_revocations(self) -> None:
+        """The client that has woken this node may hold a token that was revoked during its sleep or its start."""
+        self._access.take_left(self._settings.revocations.encode())
+        with suppress(OSError):
+            self._access.take_left((self._settings.data / LEFT_REVOCATIONS_FILE).read_bytes())
 
     def _find_state(self) -> SleepPhase:
         if self.bedtime or self._is_closed.is_set():

@@ -11,11 +11,15 @@ import time
 
 # The system clock may jump, or the machine may be suspended.
 _CHECK_SECONDS = 30.0
+_RETRY_SECONDS = 1.0
+_LOCK_SECONDS = 5.0
+_LOCK_RETRY_SECONDS = 0.02
+_LACKS_RESOURCES_EXIT = 17
 
 
 def main() -> None:
     """Wait, and become the engine. `handover.become_waiter` writes the arguments."""
-    numbers, asleep_file, waking_file, *engine = sys.argv[1:]
+    numbers, asleep_file, waking_file, ledger_file, *engine = sys.argv[1:]
     wake_at, listener, *locks = map(int, numbers.split(","))
     steady_wake_at = time.monotonic() + wake_at - time.time()
     clients = select.poll()
@@ -23,14 +27,77 @@ def main() -> None:
     while (seconds := min(wake_at - time.time(), steady_wake_at - time.monotonic(), _CHECK_SECONDS)) > 0:
         if clients.poll(1000 * seconds):
             break
+    _mark_waking(asleep_file, waking_file)
+    _wait_for_memory(ledger_file)
     # The engine takes them again.
     for lock in locks:
         posix.close(lock)
+    posix.execv(engine[0], engine)
+
+
+def _mark_waking(asleep_file: str, waking_file: str) -> None:
     try:
         posix.rename(asleep_file, waking_file)
-    finally:
-        # The control plane may have renamed the file already.
-        posix.execv(engine[0], engine)
+    except OSError:
+        # The control plane has renamed it already.
+        return
+
+
+def _wait_for_memory(ledger_file: str) -> None:
+    """Return with the ledger's lock, which `exec` releases just when others begin to count this process as awake.
+
+    `provisioning/backends/local/memory_ledger.py` describes the file. Without a readable one, nothing limits a wake.
+    """
+    began_at = time.monotonic()
+    try:
+        while ledger_file:
+            lock = _lock(f"{ledger_file}.lock")
+            limits, *clusters = _read(ledger_file).splitlines()
+            budget_mib, patience_seconds = map(int, limits.split())
+            if sum(map(_count_mib, clusters)) <= budget_mib:
+                return
+            posix.close(lock)
+            if time.monotonic() - began_at >= patience_seconds:
+                sys.stderr.write("flowplane-engine: The region has no memory for this wake. [lacks_resources]\n")
+                sys.exit(_LACKS_RESOURCES_EXIT)
+            time.sleep(_RETRY_SECONDS)
+    except (OSError, ValueError):
+        return
+
+
+def _lock(file: str) -> int:
+    """Give up after a while, because a control plane that hangs must not prevent wakes."""
+    import fcntl  # noqa: PLC0415 - it would take memory during the sleep
+
+    descriptor = posix.open(file, posix.O_RDONLY)
+    deadline = time.monotonic() + _LOCK_SECONDS
+    while time.monotonic() < deadline:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            break
+        except BlockingIOError:
+            time.sleep(_LOCK_RETRY_SECONDS)
+    return descriptor
+
+
+def _count_mib(cluster: bytes) -> int:
+    """Return what one line of the ledger needs once this process is awake."""
+    reserved_mib, *nodes = cluster.split()
+    pairs = (map(int, node.split(b":")) for node in nodes)
+    return max(int(reserved_mib), sum(mib for pid, mib in pairs if not _is_other_waiter(pid)))
+
+
+def _is_other_waiter(pid: int) -> bool:
+    try:
+        return pid != posix.getpid() and b"/waiter.py\0" in _read(f"/proc/{pid}/cmdline")
+    except OSError:
+        # It has crashed, and needs its memory to restart.
+        return False
+
+
+def _read(file: str) -> bytes:
+    with open(file, "rb") as opened:  # noqa: PTH123 - pathlib would take memory
+        return opened.read()
 
 
 if __name__ == "__main__":

@@ -119,3 +119,17 @@ def test_a_pod_that_is_not_removed_serves_again(tmp_path):
 
         with node.client() as client:
             assert client.deploy(ONE_TASK)
+
+
+def test_the_waking_call_is_refused_if_its_token_was_revoked_during_the_sleep(node):
+    node.put_to_sleep()
+    (node.folder / "left-revocations").write_text('{"numbers":{"leaver":7}}')
+
+    with node.client(sub="leaver") as leaver:
+        assert leaver.http.get("topology").status_code == 401
+
+
+@pytest.mark.parametrize(("left", "status"), [('{"numbers":{"leaver":7}}', 401), ("{", 200)])
+def test_a_pod_starts_with_the_revocations_in_its_settings(tmp_path, left, status):
+    with SleepyNode(tmp_path, "--revocations", left) as node, node.client(sub="leaver") as leaver:
+        assert leaver.http.get("topology").status_code == status

@@ -369,6 +369,11 @@ spec:
             fieldRef:
               apiVersion: v1
               fieldPath: metadata.uid
+        - name: FLOWPLANE_ENGINE_REVOCATIONS
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.annotations['flowplane.dev/revocations']
         ports:
         - name: grpc
           containerPort: 26500

@@ -7,10 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from provisioning.backends.engine.access import encode_revocations
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.kubernetes import reservation
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.domain.spec import DesiredCluster, DesiredData
+from provisioning.domain.spec import DesiredCluster, DesiredData, Lifecycle
 from provisioning.errors import NoCapacity, ReleaseUnavailable
 from tests.kubernetes import Kubernetes, eventually
 from tests.provisioning.backends.contract import await_observed, with_retries
@@ -47,6 +48,18 @@ def test_a_missing_image_is_named(harness: KubernetesHarness) -> None:
 
     assert f"{harness.settings.image}:{BROKEN.version}" in observed.waits_for
     assert not observed.available
+
+
+def test_a_pod_starts_with_the_revocations_that_were_left_for_it(harness):
+    with new_cluster(harness) as desired:
+        reconcile_fully(harness, desired)
+        reconcile_fully(harness, replace(desired, lifecycle=Lifecycle.SUSPENDED))
+
+        harness.backend.leave_revocations(desired.cluster_id, encode_revocations([("version-9", 1)]))
+
+        reconcile_fully(harness, desired)
+        observed = harness.backend.observe(desired)
+        assert (observed.node(0).revoked_below_version, observed.drift) == (9, "")
 
 
 def test_a_restart_is_proved_possible_while_the_engine_serves(harness, monkeypatch):

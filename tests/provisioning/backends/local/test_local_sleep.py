@@ -1,12 +1,15 @@
 """What the local backend makes of a real sleeping node."""
 
 import signal
+import socket
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
+from provisioning.backends.engine.access import encode_revocations
 from provisioning.backends.engine.node import Node
-from provisioning.backends.local import sleep
+from provisioning.backends.local import memory_ledger, sleep
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.stopping import kill_node
 from provisioning.errors import NoCapacity
@@ -26,18 +29,80 @@ def harness(open_folder, region_ports, settings):
 @pytest.fixture
 def sleeper(harness):
     with new_cluster(harness) as desired:
-        reconcile_fully(harness, desired)
-        Node(harness.backend.reach_node(desired.cluster_id, 0)).allow_dozing(1)
-        wait_until(lambda: harness.backend.sleep(desired, fencing_token=harness.next_token()))
+        start_and_sleep(harness, desired, harness.backend)
         yield desired
 
 
-def test_a_sleeper_reserves_a_twentieth_of_its_memory(harness, sleeper):
-    other = harness.desired()
-    backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib)
+def start_and_sleep(harness, desired, backend):
+    reconcile_fully(harness, desired)
+    Node(backend.reach_node(desired.cluster_id, 0)).allow_dozing(1)
+    wait_until(lambda: backend.sleep(desired, fencing_token=harness.next_token()))
+    pid = find_running(harness.region.cluster(desired.cluster_id).node(0)).process.pid
+    wait_until(lambda: "waiter.py" in Path(f"/proc/{pid}/cmdline").read_text())
 
-    with pytest.raises(NoCapacity, match="needs 640 MiB and the region has 608 MiB free"):
-        backend.start(other, other.node_ids, fencing_token=1)
+
+def knock(harness, desired):
+    port = find_running(harness.region.cluster(desired.cluster_id).node(0)).ports.grpc
+    socket.create_connection(("127.0.0.1", port)).close()
+
+
+def is_awake(harness, desired):
+    return harness.backend.observe(desired).sleep.phase in ("awake", "dozing", "ready")
+
+
+def test_a_new_cluster_leaves_room_for_a_share_of_the_sleepers_and_at_least_for_one(harness, sleeper):
+    new = harness.desired()
+    with new_cluster(harness) as second:
+        start_and_sleep(harness, second, harness.backend)
+
+        for percent, free_mib in ((5, 360), (75, 40)):
+            backend = harness.with_settings(memory_budget_mib=1000, sleeper_percent=percent)
+            with pytest.raises(NoCapacity, match=f"needs 640 MiB and the region has {free_mib} MiB free"):
+                backend.start(new, new.node_ids, fencing_token=1)
+
+
+def test_of_two_sleepers_with_room_for_one_the_other_fails_for_lack_of_capacity(harness, sleeper, monkeypatch):
+    monkeypatch.setattr(memory_ledger, "MAX_WAKE_SECONDS", 1)
+    backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib)
+    with new_cluster(harness) as second:
+        start_and_sleep(harness, second, backend)
+        both = sleeper, second
+
+        for desired in both:
+            knock(harness, desired)
+
+        wait_until(lambda: not all(backend.observe(desired).running for desired in both))
+        refused, woken = sorted(both, key=lambda desired: backend.observe(desired).running)
+        wait_until(lambda: is_awake(harness, woken))
+        assert "memory" in backend.observe(refused).last_exit
+        with pytest.raises(NoCapacity):
+            backend.start(replace(refused, sleeps_when_unused=True), [0], fencing_token=harness.next_token())
+
+
+@pytest.mark.parametrize("way", ["sleep", "stop"])
+def test_a_waiting_wake_gets_the_memory_that_another_cluster_frees(harness, sleeper, way):
+    backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib)
+    with new_cluster(harness) as second:
+        start_and_sleep(harness, second, backend)
+        knock(harness, second)
+        wait_until(lambda: is_awake(harness, second))
+        knock(harness, sleeper)
+
+        if way == "sleep":
+            wait_until(lambda: backend.sleep(second, fencing_token=harness.next_token()))
+        else:
+            backend.stop(second, [0], fencing_token=harness.next_token())
+
+        wait_until(lambda: is_awake(harness, sleeper))
+
+
+def test_a_sleeper_wakes_with_the_revocations_that_were_left_for_it(harness, sleeper):
+    harness.backend.leave_revocations(sleeper.cluster_id, encode_revocations([("version-9", 1)]))
+
+    knock(harness, sleeper)
+
+    wait_until(lambda: is_awake(harness, sleeper))
+    assert harness.backend.observe(sleeper).node(0).revoked_below_version == 9
 
 
 def test_a_wake_that_does_not_happen_becomes_an_outage(harness, sleeper, monkeypatch):
