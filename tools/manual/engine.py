@@ -37,6 +37,7 @@ _WARNINGS = {
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.POSSIBLE_BEAN: "a name in a Camunda 7 model that works if it is a variable, but not if it is a bean",
+    WarningCode.RUNS_DIFFERENTLY: "an element that may run differently than it does in Camunda 7",
     WarningCode.MISSING_VALUE: "a value that the engine does not provide there, such as a missing cluster variable",
     WarningCode.UNDOES_LATER_WORK: "only in a preview: a file that was made without the latest version",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.execution.camunda7 import FAILED_ITEM
 from flowplane_engine.core.flow.command_limits import check_room
 from flowplane_engine.core.flow.juel_steps import JuelStep
-from flowplane_engine.core.records.events import Exit, Step, WaitEnded
+from flowplane_engine.core.records.events import Exit, LoopItemCompleted, Step, WaitEnded
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.core.variables.types import visible_types
@@ -59,8 +60,10 @@ def throw_error(
     try:
         if found is not None:
             step.prepare_catch(*found, cause.code, message)
-        elif not is_item and (settings := instance.element.camunda7):
-            step.end(instance, settings)
+        else:
+            step.prepare_miss()
+            if not is_item and (settings := instance.element.camunda7):
+                step.end(instance, settings)
     except EvaluationError as error:
         reason = f"The error was not thrown, because an out mapping, end listener or output parameter failed: {error}."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason) from None
@@ -75,7 +78,9 @@ def throw_error(
         catcher.trigger(*found, NO_VARIABLES if is_camunda7 else variables)
         return
     if is_item:
-        # Its loop counts it as completed, and checks the completion condition.
+        # Its loop counts it as completed, and checks the completion condition. But it has nothing to compensate.
+        assert instance.parent is not None
+        tokens.emit(LoopItemCompleted(instance.parent.key, instance.position, FAILED_ITEM, instance.key))
         tokens.complete(instance, NO_VARIABLES)
         return
     tokens.leave(instance, Exit.TERMINATED)

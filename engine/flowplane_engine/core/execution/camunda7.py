@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,14 +25,41 @@ if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.variables.juel_host import JuelHost
-    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
     from flowplane_engine.languages.bpmn.camunda7_settings import Settings
-    from flowplane_engine.languages.bpmn.graph import Loop, Process
+    from flowplane_engine.languages.bpmn.graph import Element, Loop, Process
     from flowplane_engine.languages.feel import Context
 
 THROWN_TYPES: Final = (EventType.SIGNAL, EventType.ERROR, EventType.ESCALATION)
+# The result of an item that an uncaught error has ended. Camunda 7 collects no other results.
+FAILED_ITEM: Final = b"false"
 _MAX_BUSINESS_KEY_LENGTH: Final = 255
 _CARDINALITY: Final = re.compile(r"([0-9]{1,6})(\.[0-9]+)?")
+
+
+def start_with_waits(catcher: EventCatcher, step: JuelStep, settings: Settings) -> list[PlannedWait]:
+    """Evaluate an element's start, and what it waits for.
+
+    Camunda 7 names messages and signals before the input parameters, and sets timers before the start listeners.
+    What fails there is evaluated after both.
+    """
+    events = step.instance.element.catches
+    planned: dict[Element, list[PlannedWait]] = {}
+
+    def try_to_plan(*types: EventType) -> None:
+        for element in events:
+            if element.event is not None and element.event.type in types:
+                with suppress(EvaluationError, CannotContinue):
+                    planned[element] = catcher.plan_waits([element], step.context, step.instance)
+
+    try_to_plan(EventType.MESSAGE, EventType.SIGNAL)
+    step.map_inputs(settings)
+    try_to_plan(EventType.TIMER)
+    step.start_work(settings)
+    waits = []
+    for element in events:
+        waits += planned.get(element) or catcher.plan_waits([element], step.context, step.instance)
+    return waits
 
 
 def notify_creation(tokens: Tokens, settings: Settings, context: Context, headers: bytes) -> bytes:
@@ -95,6 +123,8 @@ def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: 
         found = catcher.find_catcher(instance, event.type, name)
     if found is not None:
         step.prepare_catch(*found, name, message)
+    elif event.type is not EventType.SIGNAL:
+        step.prepare_miss()
 
     def throw() -> None:
         if event.type is EventType.SIGNAL:
@@ -158,12 +188,15 @@ def complete_item(step: JuelStep, body: ElementInstance) -> bool:
     completed = body.entered_children - body.child_count + 1 - body.loop.terminated_count
     for name, value in _count_items(loop, len(body.loop.items) - body.loop.terminated_count, completed).items():
         step.set_at(body, name, value, is_local=True)
-    if loop.is_sequential and body.element.compensation_handler is not None:
-        # In Camunda 7, these belong to the whole loop, so each run of its handler sees those of the last item.
-        for name in ("loopCounter", loop.item_name):
-            if own := step.host.get_variable(name, is_local=True):
-                step.set_at(body, name, own, is_local=True)
     return loop.completion_condition is not None and loop.completion_condition.evaluate(step.context, "boolean")
+
+
+def discount_failed_items(step: JuelStep, body: ElementInstance) -> None:
+    """Leave a completed loop with the number of items to compensate as its count of completed ones."""
+    assert body.loop is not None
+    counter = step.host.get_variable("nrOfCompletedInstances", is_local=True)
+    if (failed := body.loop.results.count(FAILED_ITEM)) and counter and counter.json.isdigit():
+        step.set_at(body, "nrOfCompletedInstances", Stored(join(max(int(counter.json) - failed, 0))), is_local=True)
 
 
 def _count_items(loop: Loop, total: int, completed: int) -> dict[str, Stored]:

@@ -266,9 +266,13 @@ class Execution:
     def _begin_camunda7(self, instance: ElementInstance, settings: Settings) -> None:
         element = instance.element
         step = JuelStep(self._tokens, instance)
-        if not settings.starts_late and not is_entered_from_within(instance):
+        waits: Sequence[PlannedWait] = ()
+        if settings.starts_late or is_entered_from_within(instance):
+            waits = self._catcher.plan_waits(element.catches, step.context, instance)
+        elif element.catches:
+            waits = camunda7.start_with_waits(self._catcher, step, settings)
+        else:
             step.start(settings)
-        waits = self._catcher.plan_waits(element.catches, step.context, instance)
         action: Action | None
         if element.call is not None:
             action = camunda7.plan_call(self._tokens, step, settings, self._calls.choose(instance, step.context))

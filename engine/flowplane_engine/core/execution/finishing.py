@@ -140,6 +140,8 @@ class Finisher:
                 flows = self._choose_flows(element, step.context, {})
             _require_room_for_tokens(parent, element, len(flows))
             step.end(instance, settings)
+            if element.compensation_handler is not None and instance.loop is not None:
+                camunda7.discount_failed_items(step, instance)
             if parent.element.body is element:
                 ends_loop = camunda7.complete_item(step, parent)
             step.host.instance = parent

@@ -78,7 +78,11 @@ class Loops:
         for index in range(first, last):
             child = self._tokens.enter(instance, body, index)
             if body.camunda7 is not None:
-                self._tokens.write(child.key, camunda7.describe_item(loop, index, progress.items[index]))
+                variables = camunda7.describe_item(loop, index, progress.items[index])
+                self._tokens.write(child.key, variables)
+                if loop.is_sequential and (instance.element.has_conditions or instance.element.compensation_handler):
+                    # In Camunda 7, they belong to the whole loop, so its events and its handler see the latest item.
+                    self._tokens.write(instance.key, variables)
                 continue
             local: dict[str, Any] = {"loopCounter": index + 1}
             if loop.own_result_name:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
@@ -46,9 +47,17 @@ class JuelStep:
         tokens.contexts.append(self.context)
 
     def start(self, settings: Settings) -> None:
-        """Evaluate the input parameters, which do not see each other, the start listeners, and a task's expression."""
+        """Evaluate the input parameters, the start listeners, and a task's expression."""
+        self.map_inputs(settings)
+        self.start_work(settings)
+
+    def map_inputs(self, settings: Settings) -> None:
+        """Evaluate the input parameters, which do not see each other."""
         for name, value in [(name, self._evaluate(value)) for name, value in self._select(settings.inputs)]:
             self.host.set_variable(name, value, is_local=True)
+
+    def start_work(self, settings: Settings) -> None:
+        """Evaluate the rest of `start`."""
         self.notify("start", settings.listeners.get("start", ()))
         if settings.expression is not None:
             result = settings.expression.evaluate_stored(self.context)
@@ -132,15 +141,24 @@ class JuelStep:
 
     def prepare_catch(self, owner: ElementInstance, catcher: Element, code: str, message: str) -> None:
         """Set the variables for an error or escalation: those of the calls that it leaves, its code and its message."""
+        self._return_up_to(owner)
+        if settings := (catcher.start or catcher).camunda7:
+            for name, text in ((settings.code_name, code), (settings.message_name, message)):
+                if name:
+                    self.set_at(owner, name, Stored(join(text or None)))
+
+    def prepare_miss(self) -> None:
+        """Camunda 7 returns the variables of each call while it looks for a catcher, even if it then finds none."""
+        # These calls go on, and each evaluates its mappings again at its end, where a failure is an incident.
+        with suppress(EvaluationError):
+            self._return_up_to(self.instance.root)
+
+    def _return_up_to(self, owner: ElementInstance) -> None:
         scope = self.instance
         while scope is not owner and scope.parent is not None:
             if scope.is_process_instance:
                 self.return_variables(scope)
             scope = scope.parent
-        if settings := (catcher.start or catcher).camunda7:
-            for name, text in ((settings.code_name, code), (settings.message_name, message)):
-                if name:
-                    self.set_at(owner, name, Stored(join(text or None)))
 
     def plan_writes(self, check: Callable[[Tokens, ElementInstance, bytes], None] = require_room) -> Callable[[], None]:
         """Check that the variables fit, and return what writes them."""

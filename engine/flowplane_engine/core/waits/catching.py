@@ -495,7 +495,8 @@ class EventCatcher:
     def _catching(scope: ElementInstance, inner: ElementInstance | None, type: EventType, code: str) -> list[Element]:  # noqa: A002
         """Return the elements of `scope` that catch an error that comes out of `inner`.
 
-        An event subprocess does not catch its own errors, and one that interrupts has ended the others.
+        An event subprocess does not catch its own errors. One that interrupts has ended the others, but not in
+        Camunda 7.
         """
         if inner is not None and is_event_subprocess(inner.element):
             source = inner.element
@@ -510,7 +511,7 @@ class EventCatcher:
             and not (
                 source is not None
                 and element.behavior is Behavior.SCOPE
-                and (source is element or source.is_interrupting)
+                and (source is element or (source.is_interrupting and source.camunda7 is None))
             )
         ]
 

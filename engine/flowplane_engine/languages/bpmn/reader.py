@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.allowed import SettingsCheck
+from flowplane_engine.languages.bpmn.camunda7.differences import warn_of_differences
 from flowplane_engine.languages.bpmn.camunda7.elements import read_settings
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.bpmn.problems import ModelError
@@ -116,6 +117,7 @@ def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
     draft = _read(source, node, Process(document.attribute(node, "id"), 0, 0, xml))
     if source.is_camunda7:
         SettingsCheck(source, node).run()
+        warn_of_differences(draft)
     else:
         check_process(source.warnings, node)
         check_portability(draft)

@@ -24,7 +24,7 @@ _VALUES = [
     typed("Object", '{"k":1}', objectTypeName="java.util.HashMap", **AS_JSON),
 ]
 _SOURCES = *NAMES, *NAMES, "n", "n + 1", "n / 2", "n gt 1", "log", "execution.getVariable('extra')"
-_COUNT = "execution.setVariable('count', count + 1)"
+COUNT = "execution.setVariable('count', count + 1)"
 
 
 def draw_variables(random, share=0.3):
@@ -101,7 +101,7 @@ class Generator:
         return f"execution.setVariable('{self._random.choice(NAMES)}', {self._source()})"
 
     def _listeners(self, place):
-        listeners = listener("start", self._change()), listener("end", _COUNT if place.is_parallel else self._change())
+        listeners = listener("start", self._change()), listener("end", COUNT if place.is_parallel else self._change())
         return [part for part in listeners if self._maybe(0.4)]
 
     def _settings(self, place):
@@ -139,10 +139,14 @@ class Generator:
             first = Block(first.first, other.last, first.xml + other.xml + flow(first.last, other.first, take))
         return first
 
-    def _path(self, place):
+    def _list_kinds(self, place):
         kinds = [self._external, self._external, self._user_task, self._expression, self._receive]
         if place.depth > 0:
             kinds += [self._subprocess, self._call, self._loop, self._gateways] * 2 + [self._race]
+        return kinds
+
+    def _path(self, place):
+        kinds = self._list_kinds(place)
         return self._connect(*(self._random.choice(kinds)(place) for _ in range(self._random.randint(1, 2))))
 
     def _wait(self, *content):
@@ -243,7 +247,7 @@ class Generator:
             parts.append(tag("completionCondition", "${nrOfCompletedInstances ge n}"))
         content = [tag("multiInstanceLoopCharacteristics", *parts, **attributes)]
         inputs = parameters({"path": "${path}/${loopCounter}"})
-        content += self._listeners(inner) if is_sequential else [listener("end", _COUNT)]
+        content += self._listeners(inner) if is_sequential else [listener("end", COUNT)]
         if self._maybe():
             return self._guard(self._wait(inputs, *content), place)
         if self._maybe():

@@ -45,6 +45,17 @@ def test_only_completed_items_are_compensated(api, name, items, expected):
     assert list_waits(api, instance) == expected
 
 
+def test_an_item_with_an_uncaught_error_is_not_compensated(api, name):
+    book = work(name, "book", repeat(False))
+    instance = run(api, name, book, compensate(), beside=undo_with("book", work(name, "undo")), items=[1, 2])
+    first, second = api.fetch(name)
+
+    api.report(first, "bpmnError", errorCode="E1")
+    api.report(second, "complete")
+
+    assert list_waits(api, instance) == ["undo"]
+
+
 def test_handlers_wait_together_and_the_event_waits_for_all(api, name):
     handlers = undo_with("a", work(name, "undoA")) + undo_with("b", work(name, "undoB"))
     instance = run(api, name, node("task", "a"), node("task", "b"), compensate(), beside=handlers)

@@ -174,3 +174,26 @@ def test_a_fetch_by_an_empty_text_finds_nothing(api, name, member):
     api.start(name)
 
     assert api.fetch(name, **{member: ""}) == []
+
+
+@pytest.mark.parametrize(
+    ("path", "member", "count"),
+    [
+        ("external-task", "activityIdIn", 1),
+        ("external-task", "activityId", 0),
+        ("external-task", "processDefinitionKeyIn", 0),
+        ("history/process-instance", "activeActivityIdIn", 1),
+        ("history/process-instance", "startedAfter", 1),
+        ("history/process-instance", "maxResults", 1),
+    ],
+)
+def test_only_some_empty_parameters_are_no_filters(api, name, path, member, count):
+    api.deploy(line(check(name), process_id=name))
+
+    assert len(api.get(path, processInstanceId=api.start(name), **{member: ""})) == count
+
+
+def test_an_empty_list_of_job_ids_is_no_filter(api, name):
+    api.deploy(line(cycle("intermediateCatchEvent", "R/P1D"), process_id=name))
+
+    assert len(api.post("job", processInstanceId=api.start(name), jobIds=[])) == 1

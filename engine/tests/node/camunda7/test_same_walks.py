@@ -10,7 +10,9 @@ from msgspec.json import encode
 from tests.core.camunda7 import walks
 from tests.node.camunda7.client import Api
 from tests.node.camunda7.generator import Generator
+from tests.node.camunda7.manual_rules import RULES, play_rule
 from tests.node.camunda7.walking import OracleCrashed, read_variable, running_instance, walk
+from tests.node.camunda7.wide_generator import WideGenerator
 from tests.node.process import NodeProcess
 from tests.seeds import sample
 from tests.servers.camunda7 import running_camunda7
@@ -33,12 +35,13 @@ def ours(tmp_path_factory):
 
 
 @pytest.mark.parametrize("seed", sample(range(300), in_ci=range(60)))
-def test_a_random_walk_through_a_generated_model(ours, theirs, seed):
-    print(*(file.decode() for file in Generator(seed).files), sep="\n\n")
-    steps = list(walk(ours, seed))
+@pytest.mark.parametrize("generator", [Generator, WideGenerator])
+def test_a_random_walk_through_a_generated_model(ours, theirs, generator, seed):
+    print(*(file.decode() for file in generator(seed).files), sep="\n\n")
+    steps = list(walk(ours, seed, generator))
     expected_steps = []
     try:
-        expected_steps.extend(walk(theirs, seed))
+        expected_steps.extend(walk(theirs, seed, generator))
     except OracleCrashed:
         del steps[len(expected_steps) :]
     assert expected_steps
@@ -89,3 +92,8 @@ def play(api, fixed):
 def test_the_quick_tests_expect_what_camunda_7_does(theirs, name):
     recorded = json.loads(Path(walks.__file__).with_name("walks.json").read_text())
     assert play(theirs, walks.WALKS[name]) == recorded[name]
+
+
+@pytest.mark.parametrize("name", RULES)
+def test_a_rule_of_the_manual(ours, theirs, name):
+    assert play_rule(ours, name) == play_rule(theirs, name)

@@ -3,6 +3,7 @@
 import json
 import re
 from contextlib import contextmanager
+from datetime import datetime, timedelta
 from random import Random
 
 from lxml import etree
@@ -17,7 +18,7 @@ _DROPPED_MESSAGES = """//*[@attachedToRef][@attachedToRef =
 
 
 class OracleCrashed(Exception):
-    """Camunda 7 has a NullPointerException if an uncaught error ends a task with output parameters."""
+    """Camunda 7 has a NullPointerException, as when an uncaught error ends a task with output parameters."""
 
 
 def read_variable(variable):
@@ -27,7 +28,7 @@ def read_variable(variable):
     if kind in ("Json", "Object"):
         value = json.loads(value)
     if kind == "Object":
-        kind += ":" + variable["valueInfo"]["objectTypeName"].partition("<")[0]
+        kind += ":" + variable["valueInfo"]["objectTypeName"].partition("<")[0].replace("Collections$Empty", "Array")
     return [value, kind]
 
 
@@ -44,10 +45,10 @@ def running_instance(api, files, variables):
         assert response.status_code in (204, 404), response.text
 
 
-def walk(api, seed):
+def walk(api, seed, generator=Generator):
     """Yield each request with what the engine shows after it, as one flat dictionary."""
     random = Random(seed)
-    generated = Generator(seed)
+    generated = generator(seed)
     sent = set()
     variables = draw_start_variables(random)
     request = f"start with {variables}"
@@ -55,11 +56,17 @@ def walk(api, seed):
         for _ in range(MAX_STEPS):
             tasks, shown = _read_tasks(api)
             dropped = list_dropped_messages(generated.files, tasks)
-            names = (item["eventName"] for item in api.get("event-subscription"))
+            events = api.get("event-subscription")
+            names = (event["eventName"] for event in events if event["eventType"] == "message")
             messages = sorted(name for name in names if name not in dropped)
+            timers = _read_timers(api, generated.files)
+            flags = _read_flags(generated.files, events)
+            shown |= {name: len(waits) for name, waits in (timers | flags).items()}
+            shown |= {f"{name}.due": sorted(map(_count_days, timers[name])) for name in timers.keys() - sent}
             yield request, shown | {"tasks": sorted(tasks), "messages": messages}
             # A second message to an event that does not interrupt would make tasks that cannot be told apart.
             choices = sorted(tasks) * 3 + [name for name in messages if name not in sent]
+            choices += sorted(name for name, waits in (timers | flags).items() if len(waits) == 1 and name not in sent)
             if not choices:
                 break
             chosen = random.choice(choices)
@@ -69,7 +76,18 @@ def walk(api, seed):
                     api.post(f"{path}/unlock")
             if chosen in tasks:
                 may_throw = re.match(r"\w+", chosen)[0] not in generated.must_complete
+                unset = [name for name in choices if name.startswith("flag")]
+                if unset and random.random() < 0.2:
+                    flag = random.choice(unset)
+                    sent.add(flag)
+                    variables[flag] = {"value": True}
                 request = f"{chosen}: {_end_task(api, random, tasks[chosen], variables, may_throw)}"
+            elif chosen in timers:
+                sent.add(request := chosen)
+                _post(api, f"job/{timers[chosen][0]['id']}/execute", {})
+            elif chosen in flags:
+                sent.add(request := chosen)
+                api.put(f"process-instance/{flags[chosen][0]}/variables/{chosen}", value=True)
             else:
                 sent.add(chosen)
                 request = f"{chosen} with {variables}"
@@ -87,6 +105,36 @@ def list_dropped_messages(files, tasks):
         for task in tasks:
             dropped.update(root.xpath(_DROPPED_MESSAGES, task=re.match(r"\w+", task)[0]))
     return dropped
+
+
+def _read_timers(api, files):
+    """Return the jobs of each timer event that has any."""
+    events = [it.getparent().get("id") for it in _find_all(files, "timerEventDefinition")]
+    if not events or not api.get("job"):
+        return {}
+    return {event: jobs for event in events if (jobs := api.get("job", activityId=event))}
+
+
+def _count_days(job):
+    """Return a fixed time as it is, and another as the days until then."""
+    wait = datetime.fromisoformat(job["dueDate"]) - datetime.fromisoformat(job["createTime"])
+    return job["dueDate"] if wait.days > 366 else round(wait / timedelta(days=1))
+
+
+def _read_flags(files, events):
+    """Return the variables that would make a condition true, each with the instances that wait for it."""
+    flags = {}
+    for definition in _find_all(files, "conditionalEventDefinition"):
+        for event in events:
+            if event["activityId"] == definition.getparent().get("id"):
+                flags.setdefault(re.search(r"(flag|note)\d+", definition[0].text)[0], []).append(
+                    event["processInstanceId"]
+                )
+    return flags
+
+
+def _find_all(files, kind):
+    return [it for file in files if kind.encode() in file for it in etree.fromstring(file).iter(f"{{*}}{kind}")]
 
 
 def _read_tasks(api):
@@ -123,11 +171,15 @@ def _end_task(api, random, path, variables, may_throw):
             body |= {"errorCode": random.choice(["E1", "E1", "E2"]), "errorMessage": random.choice(["Declined", None])}
         else:
             body["localVariables"] = draw_variables(random, 0.1)
-    response = api.send("POST", f"{path}/{action}", json=body)
-    if "ENGINE-13033" in response.text:
+    _post(api, f"{path}/{action}", body)
+    return f"{action} with {body}"
+
+
+def _post(api, path, body):
+    response = api.send("POST", path, json=body)
+    if "ENGINE-13033" in response.text or "NullPointerException" in response.text:
         raise OracleCrashed
     result_of(response)
-    return f"{action} with {body}"
 
 
 def _read_result(api, instance):

@@ -146,9 +146,6 @@ def _read_event(source: Source, xml: XmlElement, element: Element, settings: Set
             settings.error_message = source.read_juel(xml, "an error message", text)
         if event.condition is not None:
             event.condition = _read_condition(source, xml, definition, event.condition.expression.text)
-            if not element.is_interrupting and not read_setting(definition, "variableName"):
-                text = "occurs again only when a variable of its condition changes, and not with every other variable"
-                source.warnings.add(xml, WarningCode.IGNORED_SETTING, text)
 
 
 def _read_condition(source: Source, xml: XmlElement, definition: XmlElement, text: str) -> Condition:

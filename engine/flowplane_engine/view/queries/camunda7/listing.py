@@ -15,6 +15,7 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.filters import compile_group
 from flowplane_engine.protocol.searches.pages import MAX_ROWS
 from flowplane_engine.view.history.deployments import read_tenant
+from flowplane_engine.view.queries.camunda7.empty_values import is_ignored_member, is_ignored_parameter
 from flowplane_engine.view.queries.camunda7.filters import equal, read_flag
 from flowplane_engine.view.queries.camunda7.ids import show_former_ids
 from flowplane_engine.view.queries.camunda7.tenants import take_tenant_filters
@@ -37,8 +38,6 @@ if TYPE_CHECKING:
 
 _MAX_BYTES: Final = 16 * 1024 * 1024
 _MAX_ORDERS: Final = 10
-# The ends of the names of the filters that Camunda 7 ignores when their list is empty.
-_OPTIONAL_LISTS: Final = ("In", "variables", "Variables", "Values")
 
 
 @dataclass(frozen=True)
@@ -60,6 +59,7 @@ class Listing:
         parts: if `source` is a union, those of its parts that have such an index.
         finish: adds to the items what SQL cannot give.
         in_later_cells: excludes the rows that every cell has, which the first one lists. None excludes all rows.
+        path: of its routes, which `add_lists` fills in.
     """
 
     noun: str
@@ -79,6 +79,7 @@ class Listing:
     parts: tuple[str, ...] = ()
     finish: Callable[[ViewRequest, list[Json]], None] = lambda *_: None
     in_later_cells: str | None = "1"
+    path: str = ""
 
 
 class _ListQuery(NamedTuple):
@@ -108,6 +109,7 @@ def make_router(
 
 def add_lists(route: Router[ViewRequest], path: str, listing: Listing, *methods: str) -> None:
     """Declare a list and its count. A GET has its filters in the query, and a POST in the body."""
+    listing = replace(listing, path=path)
     of_list: dict[str, Any] = {}
     of_count: dict[str, Any] = {}
     if listing.in_later_cells is not None:
@@ -228,17 +230,17 @@ def _read_query(listing: Listing, request: ViewRequest) -> Json:
     for name, texts in request.parameters.items():
         if name in query:
             raise Refused(f"{name[:100]!r} is both in the query and in the body.")
-        if name not in listing.options:
+        if name not in listing.options and not is_ignored_parameter(listing.path, name, texts):
             query[name] = texts[0] if len(texts) == 1 else texts
     listing.prepare(query)
     return query
 
 
 def _is_unset(listing: Listing, name: str, given: object) -> bool:
-    """Clients send the filters that their users have not set. An empty list of ids or groups is no such filter."""
+    """Clients send the filters that their users have not set."""
     if name not in listing.filters:
         return given is None or given is False or given == []
-    return given is None or (given == [] and name.endswith(_OPTIONAL_LISTS))
+    return is_ignored_member(listing.path, name, given)
 
 
 def _take_count(query: Json, name: str, default: int) -> int:

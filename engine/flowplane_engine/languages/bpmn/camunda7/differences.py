@@ -1,0 +1,58 @@
+"""Warns of the elements that may run differently from Camunda 7. Its guide in the manual lists the same differences."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.languages.bpmn.graph import Behavior, EventType
+from flowplane_engine.languages.bpmn.warnings import WarningCode
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.bpmn.reading.draft import Draft
+
+_SUBSCRIBED_TYPES: Final = (EventType.MESSAGE, EventType.SIGNAL, EventType.CONDITIONAL)
+
+
+def warn_of_differences(draft: Draft) -> None:
+    """Check the complete graph of a process."""
+    with_handlers_inside = set()
+    for activity in draft.process.compensated.values():
+        scope = activity.scope
+        while scope is not None and scope.scope is not None:
+            with_handlers_inside.add(scope)
+            scope = scope.scope
+    named = {it.event.name.text for it in draft.origins if it.event and it.event.type is EventType.COMPENSATION}
+    for element, xml in draft.origins.items():
+        texts = list(_describe_execution(element))
+        if element in with_handlers_inside:
+            texts += _describe_compensation(element, named)
+        for text in texts:
+            draft.source.warnings.add(xml, WarningCode.RUNS_DIFFERENTLY, text)
+
+
+def _describe_execution(element: Element) -> Iterator[str]:
+    if element.condition is not None and not element.is_interrupting:
+        yield (
+            "occurs again only when a variable that it watches changes its value. In Camunda 7, the same value "
+            "repeats it too, and so does any other variable unless the event has a variable name"
+        )
+    if (loop := element.loop) and loop.is_sequential and loop.item_name:
+        yield "reads its collection once. Camunda 7 reads it for each item, which matters if it changes meanwhile"
+    if any(it.behavior is Behavior.SCOPE and it.is_interrupting for it in element.catches):
+        for event in element.catches:
+            if event.behavior is not Behavior.SCOPE and event.event and event.event.type in _SUBSCRIBED_TYPES:
+                yield f"still waits for {event.label} while its interrupting event subprocess runs, unlike in Camunda 7"
+
+
+def _describe_compensation(subprocess: Element, named: set[str]) -> Iterator[str]:
+    """`named` has the activities that the process's compensation events name, and "" for an event that names none."""
+    handler = subprocess.compensation_handler
+    if subprocess.loop is not None:
+        yield "shows each compensation handler in it its own item and loopCounter. Camunda 7 shows the last, or none"
+    elif handler is not None and {subprocess.id, ""} <= named:
+        yield "is compensated once. After an event has named it, Camunda 7 lets a later one run the handlers inside it"
+    if handler is not None and handler.behavior is Behavior.SCOPE:
+        yield f"is compensated by {handler.label} and the handlers inside it. Camunda 7 runs only the former, twice"
