@@ -20,6 +20,7 @@ from flowplane_engine.core.records.changes import FileOrigin
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.core.tables.files import Form, read_form_tag, read_models
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.files import classify_file
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
 from flowplane_engine.languages.bpmn.missing_values import drop_provided
@@ -141,6 +142,8 @@ class Previewer:
         state = engine.state
         for name, file in self._files.items():
             models = [model for owner, model in self._models if owner == name]
+            if file["errors"] and self._choice is DialectChoice.CAMUNDA7:
+                self._accept_if_only_stored(name)
             try:
                 if models:
                     engine.check_file(name, models)
@@ -152,6 +155,14 @@ class Previewer:
                 file["models"].append(_describe_model(model))
                 self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
             file["links"] = self._describe_links(state, name, models)
+
+    def _accept_if_only_stored(self, name: str) -> None:
+        """A report in this dialect is for a deployment through /engine-rest, which takes sketches too."""
+        _, warning = classify_file(name, self._contents[name])
+        if warning:
+            self._files[name].update({"errors": [], "models": []})
+            self.warn(name, [warning])
+            self.result["is_valid"] = not any(file["errors"] for file in self._files.values())
 
     def _describe_links(self, state: State, name: str, models: list[Model]) -> FileLinks:
         links: FileLinks = {"sha256": hashlib.sha256(self._contents[name]).hexdigest(), "defines": [], "needs": []}

@@ -22,6 +22,8 @@ route = make_router(Scope.READ_INSTANCES, Scope.DEPLOY)
 
 
 class _DecisionBody(Body):
+    unfollowed = ()
+
     variables: Variables = {}
 
 

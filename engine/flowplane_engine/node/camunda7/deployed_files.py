@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import json
 import re
 from http import HTTPStatus
 from mimetypes import guess_type
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
 from flowplane_engine.core.records.attachment_rows import DEPLOYED_PREFIX
-from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
+from flowplane_engine.languages.bpmn.camunda7.files import classify_file
+from flowplane_engine.languages.bpmn.warnings import ModelWarning
 from flowplane_engine.node.gateway.camunda7.commands import DeploymentContents, ReadDeployment, ReadModelFile
 from flowplane_engine.node.gateway.own_protocol import AttachmentLookup
 from flowplane_engine.node.rest.attachment_forms import ANY_TYPE
@@ -25,15 +24,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.records.events import DeployedFile
     from flowplane_engine.node.camunda7.request import Cluster
     from flowplane_engine.node.server.http import HttpResponse
-
-# Camunda 7 runs these, so one that the engine cannot read must refuse its deployment.
-_MODEL_ENDINGS: Final = (".bpmn", ".bpmn20.xml", ".dmn", ".dmn11.xml", ".cmmn", ".cmmn10.xml", ".cmmn11.xml")
-_SKETCH: Final = ModelWarning(
-    "", WarningCode.NOT_EXECUTABLE, "The file is only stored, because no process in it is marked with isExecutable."
-)
-_UNNAMED_FORM: Final = ModelWarning(
-    "", WarningCode.INVALID_FORM, "The form has no id, so only a form key with its file's name finds it."
-)
 
 
 class SortedFiles(NamedTuple):
@@ -48,7 +38,7 @@ def sort_files(files: Iterable[tuple[str, bytes]]) -> SortedFiles:
     """Parse files as far as it takes to tell whether they are to be run."""
     result = SortedFiles([], [], [])
     for name, content in files:
-        is_model, warning = _classify(name.strip().lower(), content)
+        is_model, warning = classify_file(name, content)
         if is_model:
             result.models.append((name, content))
         else:
@@ -56,25 +46,6 @@ def sort_files(files: Iterable[tuple[str, bytes]]) -> SortedFiles:
         if warning:
             result.warnings.append((name, warning))
     return result
-
-
-def _classify(name: str, content: bytes) -> tuple[bool, ModelWarning | None]:
-    try:
-        if name.endswith(".form"):
-            form = json.loads(content)
-            if isinstance(form, dict) and "id" not in form:
-                return False, _UNNAMED_FORM
-            return True, None
-        root = document.parse_xml(content)
-    except (document.DocumentError, ValueError, RecursionError):
-        return name.endswith((".form", *_MODEL_ENDINGS)), None
-    if root.tag != f"{document.BPMN}definitions":
-        return document.has_decisions(root) or name.endswith(_MODEL_ENDINGS), None
-    processes = list(document.children(root, "process"))
-    marks = [document.flag(it, "isExecutable") for it in processes if document.attribute(it, "isExecutable")]
-    if any(marks) or (processes and not marks):
-        return True, None
-    return False, _SKETCH
 
 
 async def read_deployment(cluster: Cluster, key: int, *, of_version: bool = False) -> DeploymentContents:

@@ -32,6 +32,8 @@ route = make_router(Scope.PUBLISH)
 
 
 class _MessageBody(Body):
+    unfollowed = ("processVariablesLocal", "processVariablesToTriggeredScope")
+
     message_name: Annotated[str, msgspec.Meta(min_length=1, max_length=999)]
     business_key: BusinessKey | None = None
     process_instance_id: str | int | None = None
@@ -46,6 +48,8 @@ class _MessageBody(Body):
 
 
 class _SignalBody(Body):
+    unfollowed = ("executionId",)
+
     name: str
     variables: Variables = {}
     tenant_id: str | None = None

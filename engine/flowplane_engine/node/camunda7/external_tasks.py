@@ -35,6 +35,8 @@ route = make_router(Scope.WORK_JOBS)
 
 
 class _WorkerBody(Body):
+    unfollowed = ()
+
     # The Python client sends a string when it fetches, and a number when it completes.
     worker_id: Annotated[str, msgspec.Meta(min_length=1, max_length=MAX_WORKER_NAME_LENGTH)] | int
 
@@ -44,6 +46,8 @@ class _WorkerBody(Body):
 
 
 class _Topic(Body):
+    unfollowed = ()
+
     topic_name: Annotated[str, msgspec.Meta(min_length=1)]
     lock_duration: _Duration
     variables: frozenset[str] | None = None

@@ -27,13 +27,15 @@ from flowplane_engine.protocol.searches.pages import MAX_ROWS
 
 BusinessKey: TypeAlias = Annotated[str, msgspec.Meta(max_length=1000)] | int
 
-_SKIPS: Final = ("skipCustomListeners", "skipSubprocesses")
+_SKIPS: Final = ("skipCustomListeners", "skipIoMappings", "skipSubprocesses")
 _COMMANDS_AT_ONCE: Final = 100
 
 route = make_router(Scope.WRITE_INSTANCES)
 
 
 class _StartBody(SkippingBody):
+    unfollowed = ("caseInstanceId",)
+
     variables: Variables = {}
     business_key: BusinessKey = ""
     start_instructions: list[msgspec.Raw] = []
@@ -95,10 +97,10 @@ async def _submit_form(request: Camunda7Request, process_id: str, process_key: i
     return await request.cluster.run(0, start, await request.store(body.variables))
 
 
-# A cancellation never runs output mappings, which is what `skipIoMappings` asks for.
-@route("DELETE", "/process-instance/{id}", parameters=(*_SKIPS, "skipIoMappings", "failIfNotExists"))
+# A cancellation never runs Camunda 7's listeners and output parameters, so it has nothing to skip.
+@route("DELETE", "/process-instance/{id}", parameters=(*_SKIPS, "failIfNotExists"))
 async def _cancel(request: Camunda7Request) -> None:
-    request.refuse_flags(*_SKIPS)
+    request.refuse_flags("skipSubprocesses")
     must_exist = request.read_flag("failIfNotExists", default=True)
     cancel = with_statuses(request.cluster.handlers["CancelProcessInstance"])
     try:

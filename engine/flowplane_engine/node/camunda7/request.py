@@ -6,14 +6,16 @@ import codecs
 from dataclasses import dataclass, field
 from functools import cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias, TypeVar
 from urllib.parse import quote
 
 import msgspec
+from msgspec.inspect import Type, type_info
 
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 from flowplane_engine.node.camunda7.files import is_file, store_files
+from flowplane_engine.node.camunda7.lenient_values import convert_member
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.camunda7.commands import Command, SendToAll, Start
 from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
@@ -42,7 +44,13 @@ _UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
 
 
 class Body(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defaults=True):
-    """A JSON object in a request."""
+    """A JSON object in a request.
+
+    `unfollowed` names all further members that Camunda 7 reads. They are refused, and any other member is ignored, as
+    it is there. Without that list, every unknown member is refused.
+    """
+
+    unfollowed: ClassVar[tuple[str, ...] | None] = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,10 +174,14 @@ def _read_without_unset(content: bytes, kind: type[_Body]) -> _Body:
             text = "{}"
         for name, value in split(text).items():
             written = bytes(value)
+            if name in known:
+                written = convert_member(written, known[name])
+            elif kind.unfollowed is not None and name not in kind.unfollowed:
+                continue
             if written == b"null":
                 continue
             if name in known:
-                members[name] = value
+                members[name] = msgspec.Raw(written)
             elif b"".join(written.split()) not in _UNSET_VALUES:
                 raise Refused(f"This engine cannot follow {name[:100]!r} here. It takes: {', '.join(known)}.")
         return msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
@@ -182,5 +194,5 @@ def _read_without_unset(content: bytes, kind: type[_Body]) -> _Body:
 
 
 @cache
-def _list_members(kind: type[Body]) -> tuple[str, ...]:
-    return tuple(field.encode_name for field in msgspec.structs.fields(kind))
+def _list_members(kind: type[Body]) -> dict[str, Type]:
+    return {field.encode_name: type_info(field.type) for field in msgspec.structs.fields(kind)}

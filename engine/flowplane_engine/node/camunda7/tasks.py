@@ -26,10 +26,14 @@ route = make_router(Scope.WORK_USER_TASKS)
 
 
 class _UserBody(Body):
+    unfollowed = ()
+
     user_id: str | int = ""
 
 
 class _CompletionBody(Body):
+    unfollowed = ()
+
     variables: Variables = {}
     with_variables_in_return: bool = False
 

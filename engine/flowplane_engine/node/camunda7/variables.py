@@ -33,13 +33,15 @@ route = make_router()
 
 
 class _ChangesBody(Body):
+    unfollowed = ()
+
     modifications: Variables = {}
     deletions: list[str] = []
-    # The Java client names its worker in every request.
-    worker_id: str = ""
 
 
 class _ValueBody(Body):
+    # The path has the name. Any other unknown member suggests an object that lacks its wrapping.
+    name: str = ""
     value: msgspec.Raw = _NULL
     type: str = ""
     value_info: dict[str, Any] = {}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
@@ -23,6 +24,9 @@ if TYPE_CHECKING:
 _TYPES: Final = ("String", "Boolean", "Integer", "Short", "Long", "Double", "Date", "Json", "Object", "File", "Null")
 # A value that fits one of these is stored as it came.
 _SIMPLE_TYPES: Final = frozenset({"String", "Boolean", "Integer", "Short", "Long"})
+_PARSED_TYPES: Final = ("Boolean", "Integer", "Short", "Long", "Double", "Date")
+# Unlike JSON, Java reads a plus, leading zeros and a bare point.
+_NUMBER: Final = re.compile(r"[-+]?([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})")
 _JSON_FORMAT: Final = "application/json"
 _OBJECT: Final = "Object:"
 _NULL: Final = msgspec.Raw(b"null")
@@ -134,6 +138,14 @@ def _convert(value: bytes, type_name: str) -> bytes:
         if is_text or value.startswith((b"[", b"{")):
             return value
         return msgspec.json.encode(value.decode())
+    if is_text and type_name in _PARSED_TYPES:
+        text = msgspec.json.decode(value, type=str).strip()
+        if text in ("", "null"):
+            return b"null"
+        if type_name == "Boolean" and text in ("True", "TRUE", "False", "FALSE"):
+            return text.lower().encode()
+        if type_name != "Date" and _NUMBER.fullmatch(text):
+            return msgspec.json.encode(float(text) if type_name == "Double" else int(text))
     if type_name == "Date":
         return msgspec.json.encode(read_date(msgspec.json.decode(value, type=str)))
     if type_name == "Double" and value in _NOT_FINITE:
@@ -158,6 +170,13 @@ def write_variables(variables: bytes, types: Mapping[str, str], *, deserializes:
         name: write_value(bytes(value), types.get(name), deserializes=deserializes)
         for name, value in split(variables).items()
     }
+
+
+def write_output(value: bytes, type_name: str) -> Json:
+    """Return an output of a decision. In Camunda 7, a list or a context has no type, and is not serialized."""
+    if type_name.startswith(_OBJECT):
+        return {"type": None, "value": msgspec.Raw(value), "valueInfo": None}
+    return write_value(value, type_name)
 
 
 def write_value(value: bytes, type_name: str | None, *, deserializes: bool = False) -> Json:

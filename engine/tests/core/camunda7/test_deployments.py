@@ -209,3 +209,14 @@ def test_listeners_and_parameters_get_suggestions_too(holder, script):
     (file,) = report({"a.bpmn": line(task)})
 
     assert f"Try ${{{script}}}" in file["errors"][0]["message"]
+
+
+def test_the_report_only_warns_of_what_engine_rest_stores():
+    sketch = REVIEW.replace(b'isExecutable="true"', b'isExecutable="false"')
+    previewer = Previewer({"sketch.bpmn": sketch, "unnamed.form": b"{}"}, DialectChoice.CAMUNDA7)
+    previewer.read(())
+
+    previewer.check_separately(Scenario().engine)
+
+    assert previewer.result["is_valid"]
+    assert [file["warnings"][0]["code"] for file in previewer.result["files"]] == ["NOT_EXECUTABLE", "INVALID_FORM"]

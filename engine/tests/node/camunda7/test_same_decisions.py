@@ -41,7 +41,8 @@ RESULTS = {
     '{a: 1 + "a", b: 2}.b': 2,
     'if "a" > 5 then 1 else 2': 2,
     'if "a" then 1 else 2': 2,
-    'count([1, "a", 3][item > 1])': 1,
+    '[1, "a", 3][item > 1]': [3],
+    "{a: 1 / 0}": {"a": None},
     'count([1, 2]["a"])': 0,
 }
 

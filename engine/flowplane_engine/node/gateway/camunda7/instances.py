@@ -15,7 +15,7 @@ from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.gateway.calls.pending_changes import submit_change
 from flowplane_engine.node.gateway.camunda7.forms import read_form, submit_form
 from flowplane_engine.node.server.trace_context import TRACEPARENT
-from flowplane_engine.protocol.camunda7.variables import write_value, write_variables
+from flowplane_engine.protocol.camunda7.variables import write_output, write_variables
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
@@ -187,7 +187,7 @@ async def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) 
     )
     if evaluation.failure:
         raise Refused(evaluation.failure, RpcStatus.INTERNAL)
-    rows = [{name: write_value(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
+    rows = [{name: write_output(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
     return msgspec.json.encode(rows)
 
 
