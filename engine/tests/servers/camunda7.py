@@ -16,7 +16,9 @@ SETTINGS = {
     "spring.datasource.url": "jdbc:h2:mem:camunda;DB_CLOSE_DELAY=-1",
     "camunda.bpm.auto-deployment-enabled": "false",
     "camunda.bpm.default-serialization-format": "application/json",
-    "camunda.bpm.job-execution.max-wait": "500",
+    # The job executor polls without any pause if its first wait is longer than its longest one.
+    "camunda.bpm.job-execution.wait-time-in-millis": "100",
+    "camunda.bpm.job-execution.max-wait": "200",
     "camunda.bpm.generic-properties.properties.enforceHistoryTimeToLive": "false",
 }
 

@@ -30,7 +30,8 @@ SETTINGS = {
     "spring.datasource.username": "postgres",
     # The lowest level that keeps variables, as our history does.
     "camunda.bpm.history-level": "audit",
-    # Its default. The tests make the job executor poll more often.
+    # Its defaults. The tests make the job executor poll more often.
+    "camunda.bpm.job-execution.wait-time-in-millis": "5000",
     "camunda.bpm.job-execution.max-wait": "60000",
 }
 
