@@ -138,7 +138,8 @@ class Waits:
 
     def _fail_job(self, event: e.JobFailed) -> None:
         self._add_attempt(event.key, "error" if event.cause else "failed", event.message, event.retries)
-        if event.details is not None:
+        is_own = not self._jobs.is_listener(event.key)
+        if event.details is not None and is_own:
             self._execute(ADD_FAILURE_DETAILS, (event.key, self._elements.now, event.details))
         if event.retries < 1:
             state = "blocked"
@@ -148,7 +149,6 @@ class Waits:
             state = "ready"
         self._set_job_state(event.key, state, event.retry_at)
         self._update_retries(event)
-        is_own = not self._jobs.is_listener(event.key)
         if not self._elements.is_restoring:
             if is_own:
                 self._elements.traces.add_failure(event, self._elements.now)

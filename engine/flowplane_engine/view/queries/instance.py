@@ -94,9 +94,8 @@ async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
         "taken_flows": taken_flows,
         "step_count": request.database.execute(f"SELECT count(*) {STEPS}", (request.key,)).fetchone()[0],
         "interventions": list_interventions(request.database, request.key),
+        "former_id": read_former_id(request.database, request.key),
     }
-    if former_id := read_former_id(request.database, request.key):
-        detail["former_id"] = former_id
     if detail["stalls"] and request.view.cells.are_several:
         # A stall also holds instances of other cells.
         everywhere = request.view.all_stalls

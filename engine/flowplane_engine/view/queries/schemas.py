@@ -259,7 +259,7 @@ class InstanceDetail(Instance):
     elements: dict[str, InstanceElement]
     taken_flows: list[str]
     step_count: NotRequired[int]
-    former_id: NotRequired[Annotated[str, about("The id that an imported instance had in Camunda 7.")]]
+    former_id: NotRequired[Annotated[str | None, about("The id that an imported instance had in Camunda 7.")]]
     interventions: NotRequired[list[Intervention]]
     variables: Annotated[Page[Variable] | None, about("Null without `variables:read`.")]
 

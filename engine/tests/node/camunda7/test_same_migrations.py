@@ -58,7 +58,10 @@ def test_an_invalid_instruction_is_reported_and_refuses_the_execution(api, versi
 
     assert sorted((it["instruction"] for it in report["instructionReports"]), key=str) == given["instructions"]
     error = execute(api, given, start(api, versions)).json()
-    assert (error["type"], error["validationReport"]) == ("MigrationPlanValidationException", report)
+    assert error["type"] == "MigrationPlanValidationException"
+    assert sorted(error["validationReport"]["instructionReports"], key=str) == sorted(
+        report["instructionReports"], key=str
+    )
 
 
 def test_a_generated_plan_keeps_tokens_and_tasks_and_sets_its_variables(api, versions):

@@ -11,6 +11,7 @@ from flowplane_engine.view.queries.camunda7.filters import (
     among,
     by_suspension,
     equal,
+    inside,
     like,
     only,
     with_operator,
@@ -26,7 +27,7 @@ _PLACE: Final = locate("n.step", "n.instance", "n.owner")
 _INCIDENT: Final = {
     "id": _ID,
     **pick(_PLACE, "processDefinitionId", "processInstanceId", "executionId", "activityId"),
-    "failedActivityId": _PLACE["activityId"],
+    "failedActivityId": column(f"iif(j.job, NULL, {_PLACE['activityId'].sql})"),
     "incidentTimestamp": column("n.raised_at", MOMENT, is_required=True),
     "incidentType": column("iif(j.job, 'failedExternalTask', 'failedJob')"),
     "incidentMessage": column("n.message"),
@@ -34,7 +35,7 @@ _INCIDENT: Final = {
     "causeIncidentId": _ID,
     "rootCauseIncidentId": _ID,
 }
-_INCIDENTS: Final = Listing(
+INCIDENTS: Final = Listing(
     "open incident",
     "incidents n LEFT JOIN incident_jobs j ON j.key = n.key",
     "n.ended_at IS NULL",
@@ -44,7 +45,7 @@ _INCIDENTS: Final = Listing(
     filters={
         **dict.fromkeys(("incidentId", "causeIncidentId", "rootCauseIncidentId"), equal(_ID)),
         **filter_by(_PLACE),
-        "failedActivityId": equal(_PLACE["activityId"]),
+        "failedActivityId": inside("j.job IS NULL AND {}", equal(_PLACE["activityId"])),
         "incidentType": equal(_INCIDENT["incidentType"]),
         "incidentMessage": equal(_INCIDENT["incidentMessage"]),
         "incidentMessageLike": like(_INCIDENT["incidentMessage"]),
@@ -73,7 +74,7 @@ _JOB: Final = {
 _TIMERS: Final = """SELECT key, owner, instance, step, since, due, NULL AS message, 1 AS is_timer FROM waits
     WHERE +kind = 'timer' AND kind != 'job' AND due"""
 _FAILURES: Final = f"""SELECT n.key, owner, n.instance, step, raised_at AS since, NULL AS due, message, 0 AS is_timer
-    FROM {_INCIDENTS.source} WHERE {_INCIDENTS.where} AND j.job IS NULL"""
+    FROM {INCIDENTS.source} WHERE {INCIDENTS.where} AND j.job IS NULL"""
 _JOBS: Final = Listing(
     "job",
     f"({_TIMERS} UNION ALL {_FAILURES}) x",
@@ -108,7 +109,7 @@ _JOBS: Final = Listing(
 )
 
 route = make_router()
-add_lists(route, "/incident", _INCIDENTS, "GET")
-route.add("GET", "/incident/{id}", partial(get_item, _INCIDENTS))
+add_lists(route, "/incident", INCIDENTS, "GET")
+route.add("GET", "/incident/{id}", partial(get_item, INCIDENTS))
 add_lists(route, "/job", _JOBS, "GET", "POST")
 route.add("GET", "/job/{id}", partial(get_item, _JOBS))

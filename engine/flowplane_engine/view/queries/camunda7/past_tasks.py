@@ -6,20 +6,21 @@ from typing import Final
 
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
-from flowplane_engine.view.queries.camunda7.filters import EXACT_CASE, equal, inside, like, only, with_operator
+from flowplane_engine.view.queries.camunda7.filters import EXACT_CASE, among, equal, inside, like, only, with_operator
 from flowplane_engine.view.queries.camunda7.listing import Listing, add_lists, make_router
-from flowplane_engine.view.queries.camunda7.members import DATE, activity_instance_of, pick, root_of, sort_by
+from flowplane_engine.view.queries.camunda7.members import DATE, ID, activity_instance_of, pick, root_of, sort_by
 from flowplane_engine.view.queries.camunda7.models import describe_tasks
 from flowplane_engine.view.queries.camunda7.tasks import TASKS
 from flowplane_engine.view.queries.searches.operators import NUMBER, FieldFilter, Related
-from flowplane_engine.view.queries.searches.places import of_step
+from flowplane_engine.view.queries.searches.places import in_element, of_step
 from flowplane_engine.view.queries.searches.resource import column
 
 _OUTCOME: Final = "CASE t.state WHEN 'COMPLETED' THEN '{}' WHEN 'CANCELED' THEN '{}' ELSE {} END"
+_EXECUTION: Final = in_element("t.owner", "t.instance", ID)
 _RUNS: Final = "EXISTS (SELECT 1 FROM instances i WHERE i.key = t.instance AND +i.state = 'active')"
 # The filters that mean the same as for open tasks: first those with the same names.
 _SHARED_FILTERS: Final = (
-    *("taskId", "executionId", "activityInstanceIdIn", "taskDefinitionKey", "taskDefinitionKeyIn"),
+    *("taskId", "taskDefinitionKey", "taskDefinitionKeyIn"),
     *("processInstanceId", "processDefinitionId", "processDefinitionKey", "processDefinitionName"),
     *("processInstanceBusinessKey", "processInstanceBusinessKeyIn", "processInstanceBusinessKeyLike"),
     *("assigned", "unassigned", "withCandidateGroups", "withoutCandidateGroups", "taskVariables", "processVariables"),
@@ -70,6 +71,8 @@ _HISTORIC: Final = Listing(
     filters={
         **{name: TASKS.filters[name] for name in _SHARED_FILTERS},
         **{name: TASKS.filters[of_open] for name, of_open in _RENAMED_FILTERS.items()},
+        "executionId": equal(_EXECUTION),
+        "activityInstanceIdIn": among(_EXECUTION),
         "rootProcessInstanceId": equal(_TASK["rootProcessInstanceId"]),
         "taskAssignee": _is_on_list("'assignee'"),
         "taskInvolvedUser": _is_on_list("'assignee', 'candidateUser'"),

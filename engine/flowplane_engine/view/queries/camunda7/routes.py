@@ -10,6 +10,7 @@ from flowplane_engine.view.queries.camunda7 import (
     ids,
     incidents,
     instances,
+    past_incidents,
     past_tasks,
     subscriptions,
     tasks,
@@ -27,5 +28,6 @@ ROUTERS: Final = (
     subscriptions.route,
     activity_tree.route,
     external_task_log.route,
+    past_incidents.route,
     past_tasks.route,
 )
