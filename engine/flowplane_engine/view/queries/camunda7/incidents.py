@@ -6,7 +6,6 @@ from functools import partial
 from typing import Final
 
 from flowplane_engine.view.queries.camunda7.filters import (
-    ALL,
     COMMON,
     among,
     by_suspension,
@@ -91,7 +90,6 @@ _JOBS: Final = Listing(
         **dict.fromkeys(("messages", "withException", "noRetriesLeft"), only("NOT x.is_timer")),
         "exceptionMessage": equal(_JOB["exceptionMessage"]),
         "failedActivityId": equal(_JOB["failedActivityId"]),
-        "includeJobsWithoutTenantId": ALL,
         **COMMON,
         **by_suspension("x.instance"),
     },
