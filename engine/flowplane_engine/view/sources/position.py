@@ -26,6 +26,14 @@ CREATE TABLE IF NOT EXISTS source_tallies (source TEXT PRIMARY KEY, content BLOB
 """
 
 
+class Departure(msgspec.Struct):
+    """What the engine's data with an origin had got when a restore replaced it. A rollback brings that data back."""
+
+    origin: str
+    time: int
+    dump: bytes
+
+
 class Tally(msgspec.Struct):
     """What has become of a source's records.
 
@@ -35,11 +43,12 @@ class Tally(msgspec.Struct):
         behind_since: when it last had everything, or None if it still has.
         topic_ids: of the topics that the offsets belong to. An earlier release drops them, as it must: it moves the
             offsets without looking at ids.
-        timeline: that of the engine's data which has got the messages, or None if that is not known.
+        timeline, origin: those of the engine's data which has got the messages. None means that it is not known.
         missed: the records whose messages a restore has taken back, until a person decides about them.
         missed_since: if the backup had no offsets, only those of them from this time on.
         passed: the records ahead whose messages the engine has, so that the source jumps over them.
         rewound, recovered: the records that it was told to read again, and those of them that were missed.
+        rewind_count: the source's own count when the offsets last followed it, or None if that is not known.
     """
 
     has_begun: bool = False
@@ -64,6 +73,9 @@ class Tally(msgspec.Struct):
     passed: list[Range] = []
     rewound: list[Range] = []
     recovered: list[Range] = []
+    rewind_count: int | None = None
+    origin: str = ""
+    departures: list[Departure] = []
 
     @property
     def used_count(self) -> int:
@@ -138,6 +150,15 @@ class Position:
             tally.recovered = [*self.list_ahead(tally.recovered), *subtract(tally.missed, still_missed)]
             tally.missed = still_missed
 
+    def check_rewinds(self, count: int, now: int) -> bool:
+        """Report a rewind that a crash has stored in the source only. Return whether the tally has changed."""
+        followed = self.tally.rewind_count
+        self.tally.rewind_count = count
+        if followed is not None and followed < count:
+            explanation = "The change log lists the request, but it was interrupted. Let the source go back again."
+            self.tally.loss = Loss(now, "A Kafka source has not gone back", explanation)
+        return followed != count
+
     def cancel_rewinds(self) -> None:
         """Continue where the source was before it went back. Missed records that are left are offered again."""
         with self.advancing({}) as tally:
@@ -177,6 +198,8 @@ class Position:
         read = [Range(partition, 0, offset) for partition, offset in self.offsets.items()]
         tally.missed = subtract(read, had) if tally.used_count else []
         tally.missed_since = earlier.missed_since if earlier.missed or not dump else 0
+        if earlier.missed:
+            tally.backup_time = earlier.backup_time
         tally.passed = subtract(had, read)
         # The restored data has not got what is left to read, so nobody may cancel that.
         tally.rewound = []

@@ -103,8 +103,10 @@ class Reader(ABC):
         self.position.load(content)
 
     def follow_timeline(self) -> None:
-        """Notice a restore. Only the active view may call this."""
-        if follow_timeline(self.source, self.position, self._view.settings, self._now) and self._view.events.has_space:
+        """Notice a restore, or an interrupted rewind. Only the active view may call this."""
+        has_changed = follow_timeline(self.source, self.position, self._view.settings, self._now)
+        has_changed |= self.position.check_rewinds(self.source.rewind_count, self._now)
+        if has_changed and self._view.events.has_space:
             self.position.save()
 
     def find_stalls(self) -> list[Stall]:

@@ -64,7 +64,9 @@ class Sources:
 
     def rewind(self, source: Source, ranges: list[Range]) -> None:
         """Replace a source, which reads these records again. Raises `OSError`."""
-        self._interrupt(source).position.go_back(ranges)
+        position = self._interrupt(source).position
+        position.tally.rewind_count = source.rewind_count
+        position.go_back(ranges)
 
     def cancel_rewinds(self, source: Source) -> None:
         """Replace a source, which continues where it was before it went back. Raises `OSError`."""

@@ -5,9 +5,12 @@ import time
 
 import pytest
 from flowplane_engine.support.times import to_datetime
+from tests.core.partitions import key_at
 from tests.languages.bpmn.build import end, message, process, service_task, start
+from tests.node.backup.cells.restores import restart_all
 from tests.node.backup.conftest import prefix, store
 from tests.node.backup.store import back_up, restart
+from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.node.rest.client import assert_refused
@@ -92,6 +95,69 @@ def test_after_a_restore_each_record_takes_effect_once(tmp_path, kafka, prefix):
         client.wait_for(source, taken_count=12, repeated_count=0, has_missed_records=False)
         client.wait_for(later, taken_count=2, has_missed_records=False)
         assert take_numbers(node) == [*range(9), 12]
+
+
+def rewind(client, source, **target):
+    preview = change(client, "POST", f"sources/{source}/rewind", **target, dry_run=True)
+    change(client, "POST", f"sources/{source}/rewind", **target, preview_id=preview["preview_id"])
+    return preview["record_count"]
+
+
+def wait_for_numbers(cluster, count):
+    jobs = []
+    cluster.wait_until(lambda: jobs.extend(cluster.poll("pack")) or len(jobs) >= count)
+    return sorted(json.loads(job.variables)["n"] for job in jobs)
+
+
+@pytest.mark.timeout(900)
+def test_two_cells_get_each_record_once_through_a_restore_and_its_rollback(tmp_path, kafka, prefix):
+    def send(*numbers):
+        kafka.send(topic, *(order(n, key=key_at(n % 2 + 1, 2, n).encode()) for n in numbers))
+
+    with Cells(tmp_path, *OPTIONS, *prefix.options) as cluster, SourceClient(cluster.nodes[1], kafka) as client:
+        client.deploy(ORDERS)
+        topic = kafka.create_topic(2)
+        source = client.add(topic, message={"name": "placed", "correlation_key": "key"}, start="earliest")
+        send(0, 1)
+        client.wait_for(source, taken_count=2)
+        change(client, "PATCH", f"sources/{source}", is_paused=False)
+        assert back_up(cluster.nodes[0]) == "done"
+        send(2, 3)
+        client.wait_for(source, taken_count=4)
+        restart_all(cluster, *OPTIONS, *prefix.restoring(1))
+        send(4, 5, 6)
+        client.wait_for(source, taken_count=7, has_missed_records=True)
+        assert rewind(client, source, to_backup=True) == 2
+        client.wait_for(source, taken_count=9)
+        assert wait_for_numbers(cluster, 7) == list(range(7))
+
+        restart_all(cluster, *OPTIONS, *prefix.options, "--data-epoch", "0")
+
+        client.wait_for(source, has_missed_records=True)
+        assert rewind(client, source, to_backup=True) == 3
+        assert wait_for_numbers(cluster, 7) == list(range(7))
+
+
+@pytest.mark.timeout(900)
+def test_another_replica_continues_a_rewind(tmp_path, kafka):
+    with Cells(tmp_path, *OPTIONS, cells=1, replicas=3) as cluster:
+        cluster.deploy(ORDERS)
+        cluster.wait_for_views()
+        active = cluster.nodes[0].status()["view_node"]
+        with SourceClient(cluster.nodes[(active + 1) % 3], kafka) as client:
+            topic, then = kafka.create_topic(2), int(time.time() * 1000) - 60_000
+            kafka.send(topic, *(order(n, timestamp_ms=then + n) for n in range(5)))
+            source = client.add(topic, message={"name": "placed", "condition": "false"}, start="earliest")
+            client.wait_for(source, filtered_count=5)
+            change(client, "PATCH", f"sources/{source}", message={"condition": "true"}, is_paused=True)
+            assert rewind(client, source, to_time=to_datetime(then + 2).isoformat()) == 3
+
+            cluster.kill_machine(active)
+
+            cluster.wait_for_views()
+            change(client, "PATCH", f"sources/{source}", is_paused=False)
+            client.wait_for(source, pending_count=0, state="current")
+            assert wait_for_numbers(cluster, 3) == [2, 3, 4]
 
 
 def test_the_business_key_and_the_trace_survive_the_way_in_and_out(client, kafka):
