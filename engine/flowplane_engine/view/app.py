@@ -151,6 +151,7 @@ class View:
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.all_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
+        self.change_log.recover(store)
 
     @property
     def retention_time(self) -> int:

@@ -1,11 +1,16 @@
 """On real nodes, the change log names the author of every API, outlives its files, and can be erased."""
 
+import errno
 import shutil
 from base64 import b64encode
+from contextlib import contextmanager
 
 import pytest
-from flowplane_engine.protocol.messages import DRAFTS_FOLDER, SETTINGS_FOLDERS, Section
+from flowplane_engine.protocol.messages import DRAFTS_FOLDER, SETTINGS_FOLDERS, Section, ViewSettings
+from flowplane_engine.view.app import View
 from flowplane_engine.view.change_log.fields import SECTIONS
+from flowplane_engine.view.change_log.log import read_own
+from flowplane_engine.view.history.tables.database import connect
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
 from tests.node.canary import list_files_with_data
@@ -14,6 +19,7 @@ from tests.node.cluster.client import wait_until
 from tests.node.gateway.tokens import AUDIENCE, Issuer, make_key
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
+from tests.view.scenario import ViewScenario
 from tests.view.settings import change
 
 
@@ -25,6 +31,36 @@ def test_every_section_is_logged_or_is_no_setting_of_the_cluster():
     personal = {Section.TASK_COLUMNS, DRAFTS_FOLDER}
     bookkeeping = {Section.ERASURES, Section.RETIRED_CHANNELS, Section.FIRST_CELL}
     assert set(SECTIONS) == {*Section, *SETTINGS_FOLDERS} - personal - bookkeeping
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+@pytest.mark.parametrize(
+    ("method", "path", "member", "values"),
+    [("PATCH", "retention", "event_days", (8, 9)), ("PUT", "secrets/KEY", "value", ("first-value", "second-value"))],
+)
+def test_after_a_crash_only_a_stored_change_has_an_entry(tmp_path, is_stored, method, path, member, values):
+    scenario = ViewScenario(settings=ViewSettings(str(tmp_path)))
+    view = scenario.view
+    scenario.request(path, method=method, body={member: values[0]})
+    scenario.wait(1)
+    left_by_crash = connect(":memory:")
+
+    @contextmanager
+    def crash_while_recording(*change):
+        with view.change_log.recording(*change):
+            scenario.database.backup(left_by_crash)
+            if not is_stored:
+                raise OSError(errno.ENOSPC, "The setting is never written")
+            yield
+
+    view.store.watch = crash_while_recording
+    view.reload()
+    scenario.request(path, method=method, body={member: values[1]})
+    assert len(read_own(left_by_crash)) == 2
+
+    View(left_by_crash, view.follower.progress, view.settings, None)
+
+    assert len(read_own(left_by_crash)) == 1 + is_stored
 
 
 @pytest.mark.faults

@@ -71,6 +71,12 @@ def split_setting(section: str, setting: msgspec.Struct | None) -> tuple[Fields 
     return encode_fields(shown), {path: value for path, value in values.items() if path not in shown and value}
 
 
+def describe_version(section: str, setting: msgspec.Struct | None) -> bytes:
+    """Return what tells a setting from its next version. It has nothing of a secret, not even a hash."""
+    stamps = [getattr(setting, name, None) for name in ("revision", "changed_at", "stored_at")]
+    return hashlib.sha256(msgspec.json.encode([split_setting(section, setting)[0], stamps])).digest()
+
+
 def name_setting(kind: ChangeKind, subject: str, fields: Fields) -> str:
     """Return what people call a setting whose id is random."""
     if kind in (ChangeKind.RETENTION, ChangeKind.CONNECTORS):

@@ -6,16 +6,18 @@ import codecs
 import errno
 import os
 import sqlite3
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.core.records.changes import Change, choose_id
 from flowplane_engine.core.tables.change_log import ChangeFilter, ChangePage, find_surplus
-from flowplane_engine.protocol.messages import Section
-from flowplane_engine.view.change_log.fields import SECTIONS, has_member, name_setting, split_setting
+from flowplane_engine.protocol.messages import MODELS_FOLDER, Section
+from flowplane_engine.view.change_log.fields import SECTIONS, describe_version, has_member, name_setting, split_setting
 from flowplane_engine.view.connectors.settings import Switch
+from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.monitors.comparison.comparisons import StoredModel
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.settings.authors import CHANGING_REQUEST
 from flowplane_engine.view.settings.retention import Periods
@@ -25,10 +27,16 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.history.follower import Follower
     from flowplane_engine.view.node_client.client import NodeClient
+    from flowplane_engine.view.settings.store import SettingsStore
 
 # Neighbouring rows are replicated together, so they are numbered without the gaps that ids have.
 _TABLE: Final = """
 CREATE TABLE IF NOT EXISTS setting_changes (number INTEGER PRIMARY KEY, id INT UNIQUE, kind TEXT, content BLOB)"""
+# An entry is written before its setting. Until that is stored too, a row here says how the setting was before.
+_UNFINISHED_TABLE: Final = """
+CREATE TABLE IF NOT EXISTS unfinished_changes (id INT, section TEXT, subject TEXT, earlier_version BLOB,
+    PRIMARY KEY (section, subject))"""
+_FINISH: Final = "DELETE FROM unfinished_changes WHERE id = ?"
 _DELETE: Final = "DELETE FROM setting_changes WHERE id = ?"
 _decode = msgspec.msgpack.Decoder(Change).decode
 
@@ -40,6 +48,7 @@ class ChangeLog:
         self._database = database
         self._follower = follower
         database.execute(_TABLE)
+        database.execute(_UNFINISHED_TABLE)
 
     @contextmanager
     def recording(
@@ -50,15 +59,25 @@ class ChangeLog:
         if change is None:
             yield
             return
-        self._add(change)
+        self._add(change, section, describe_version(section, before))
         try:
             yield
-        except OSError:
+        except Exception:
             self._database.execute(_DELETE, (change.id,))
+            self._database.execute(_FINISH, (change.id,))
             raise
         # The setting is stored by now. After a failure, the next change removes the surplus.
         with suppress(sqlite3.OperationalError):
+            self._database.execute(_FINISH, (change.id,))
             self._database.executemany(_DELETE, zip(find_surplus(read_own(self._database, change.kind))))
+
+    def recover(self, store: SettingsStore) -> None:
+        """Delete the entries whose settings a crash has left unchanged. All sections must be open."""
+        database = self._database
+        for change_id, section, subject, earlier in database.execute("SELECT * FROM unfinished_changes").fetchall():
+            if describe_version(section, read_setting(store, section, subject)) == earlier:
+                database.execute(_DELETE, (change_id,))
+            database.execute(_FINISH, (change_id,))
 
     def find_default(self, section: str) -> msgspec.Struct | None:
         """Return the setting that is in effect while a section is empty."""
@@ -85,14 +104,24 @@ class ChangeLog:
         name = name_setting(kind, subject, after or before or {})
         return Change(change_id, now, kind.value, subject, name, request.actor_id or "", before, after, sets_secret)
 
-    def _add(self, change: Change) -> None:
+    def _add(self, change: Change, section: str, earlier_version: bytes) -> None:
         row = change.id, change.kind, msgspec.msgpack.encode(change)
+        unfinished = change.id, section, change.subject, earlier_version
         try:
-            self._database.execute("INSERT INTO setting_changes VALUES (NULL, ?, ?, ?)", row)
+            with nullcontext() if self._database.in_transaction else transaction(self._database):
+                self._database.execute("REPLACE INTO unfinished_changes VALUES (?, ?, ?, ?)", unfinished)
+                self._database.execute("INSERT INTO setting_changes VALUES (NULL, ?, ?, ?)", row)
         except sqlite3.OperationalError as error:
             if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
                 raise
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
+
+
+def read_setting(store: SettingsStore, section: str, subject: str) -> msgspec.Struct | None:
+    """Return the stored setting that an entry is about."""
+    if section == MODELS_FOLDER:
+        return store.read_model(subject, StoredModel)
+    return store.opened[Section(section)].get(subject)
 
 
 def read_own(database: sqlite3.Connection, kind: str = "") -> list[Change]:

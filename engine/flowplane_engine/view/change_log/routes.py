@@ -14,9 +14,8 @@ from flowplane_engine.protocol.types import Page
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.change_log import schemas
 from flowplane_engine.view.change_log.fields import SECTIONS, split_setting
-from flowplane_engine.view.change_log.log import ChangeLog, erase_own, fetch_from_engine, read_own
+from flowplane_engine.view.change_log.log import ChangeLog, erase_own, fetch_from_engine, read_own, read_setting
 from flowplane_engine.view.change_log.undo import Current, list_differences, plan_undo
-from flowplane_engine.view.monitors.comparison.comparisons import StoredModel
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found
 
@@ -112,10 +111,7 @@ async def _find(request: _Request) -> tuple[Change, ChangePage]:
 
 def _read_current(view: _View, change: Change) -> Current:
     section = _SECTION_OF[change.kind]
-    if section == MODELS_FOLDER:
-        stored = view.store.read_model(change.subject, StoredModel)
-    else:
-        stored = view.store.opened[Section(section)].get(change.subject)
+    stored = read_setting(view.store, section, change.subject)
     setting = stored or view.change_log.find_default(section)
     fields, secrets = split_setting(section, setting)
     etag = None
