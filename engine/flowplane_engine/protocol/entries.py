@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 OFFSETS: Final = "offsets"
 # The same for an export.
 EXPORTED: Final = "exported"
+# The comments and drafts of tasks. They go back with their tasks, so a restore leaves them beside the history.
+NOTES: Final = "task_notes"
 # The entry with a cluster's `Lease`. It is not encrypted, so that nodes with different keys agree on it.
 LEASE: Final = "lease"
 

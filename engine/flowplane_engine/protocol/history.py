@@ -14,6 +14,8 @@ EVENT_RECORDS: Final = "event-log"
 # A record at this position of that file holds the time, in digits, up to which the backup lacks events.
 GAP_POSITION: Final = 0
 REPLAY_PLAN: Final = "plan.json"
+# A list of the entries with the notes on tasks. For a point in time, it has those from before and from after that time.
+RESTORED_NOTES: Final = "notes.json"
 # A file of this name in the data folder, followed by the time, names what a checkpoint or scrub has found damaged.
 DAMAGED_CHECKPOINT: Final = "checkpoint.damaged-"
 # Where each copy comes from in the data folder. Events go first, so that no monitor is ahead of the history.

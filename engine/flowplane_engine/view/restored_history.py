@@ -17,7 +17,14 @@ import msgspec
 
 from flowplane_engine.core.tables.snapshot_rows import read_tables
 from flowplane_engine.protocol.entries import EXPORTED
-from flowplane_engine.protocol.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.protocol.history import (
+    HISTORY_COPY,
+    ORIGINALS,
+    REPLAY_PLAN,
+    RESTORED_NOTES,
+    PartitionPlan,
+    ReplayPlan,
+)
 from flowplane_engine.protocol.losses import LossCause, LossKind
 from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.errors import LogDamaged
@@ -41,6 +48,7 @@ from flowplane_engine.view.settings.replication.part import Origin, write_entrie
 from flowplane_engine.view.settings.replication.positions import Positions
 from flowplane_engine.view.settings.store import SettingsStore
 from flowplane_engine.view.startup import REPLICATED_TABLES, read_restored
+from flowplane_engine.view.tasks.restored_notes import restore_notes
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -115,7 +123,7 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
             _drop_outdated_tables(database, settings.origin)
         else:
             database.execute(_NOTE_UNDONE, (plan.until, progress.now))
-            _take_own_tables(database, current, settings.origin)
+            _take_own_tables(database, current, settings.origin, restored / RESTORED_NOTES, plan)
 
 
 def _replay_exported(
@@ -194,7 +202,7 @@ def _replay_file(projection: Projection, file: Path, end: int) -> Iterator[None]
     projection.store_batches(batches, whole)
 
 
-def _take_own_tables(database: sqlite3.Connection, current: Path, origin: str) -> None:
+def _take_own_tables(database: sqlite3.Connection, current: Path, origin: str, notes: Path, plan: ReplayPlan) -> None:
     """Alerts, deliveries, repairs and the exports' positions are today's. To them, a restore is a rebuild."""
     execute = database.execute
     execute("ATTACH ? AS today", (str(current),))
@@ -213,6 +221,7 @@ def _take_own_tables(database: sqlite3.Connection, current: Path, origin: str) -
         for gap in execute("SELECT since, until FROM today.gaps WHERE kind = 'events'").fetchall():
             add_gap(database, "events", *gap)
         _skip_sent_history(database)
+        restore_notes(database, notes, plan.until, plan.taken_at)
         execute(f"PRAGMA main.user_version = {execute('PRAGMA today.user_version').fetchone()[0] + 1}")
         tables.write_origin(database, origin)
 

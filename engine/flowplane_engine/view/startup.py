@@ -11,6 +11,7 @@ import msgspec
 
 from flowplane_engine.protocol.entries import (
     EXPORTED,
+    NOTES,
     OFFSETS,
     Entry,
     ReadEntries,
@@ -52,7 +53,7 @@ REPLICATED_TABLES: Final = (
     Table("first_attempts", 100),
     Table("task_counters", 4),
     Table("saved_views", 50, is_copied=True),
-    Table("task_notes", 16, is_copied=True),
+    Table(NOTES, 16, is_copied=True),
     Table("repair_items", 2000),
     Table("repair_shares", 1),
     Table(

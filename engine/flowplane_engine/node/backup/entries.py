@@ -8,7 +8,7 @@ import msgspec
 
 from flowplane_engine.node.backup.contents import ENTRIES_FILE, Reason, TransferFailed
 from flowplane_engine.node.partitions.entries import Changes, decrypt_entry
-from flowplane_engine.protocol.entries import OFFSETS, Entry
+from flowplane_engine.protocol.entries import NOTES, OFFSETS, Entry
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -26,12 +26,13 @@ def write_changes(changes: Changes, chain: Chain, folder: Path) -> None:
         chain.entries = changes.origin, changes.revision
 
 
-def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]:
+def read_entries(folder: Path, until: int | None, cipher: Cipher, earlier_kind: str = OFFSETS) -> list[Entry]:
     """Return the entries of a downloaded backup or restore point. Raises `TransferFailed`.
 
     Only the last value before each restore point is known. So a restore to a time gets the values of the following
     point, which has all that was acknowledged. There are two exceptions: an entry that was deleted after that time is
-    kept, and so are a source's earlier offsets, because the source would otherwise skip records.
+    kept, and so are a source's earlier offsets, because the source would otherwise skip records. `earlier_kind` names
+    another kind for that exception.
     """
     entries: dict[str, KeyValue] = {}
     origin = ""
@@ -43,13 +44,19 @@ def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]
                     origin = changes.origin
                 for entry in changes.entries:
                     is_later = until is not None and entry.time > until and entry.key in entries
-                    if not is_later or (entry.value and not entry.key.startswith(OFFSETS)):
+                    if not is_later or (entry.value and not entry.key.startswith(earlier_kind)):
                         entries[entry.key] = entry
     except FileNotFoundError:
         return []
     except (msgspec.MsgspecError, UnicodeError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     return [decrypt_entry(cipher, entry) for entry in entries.values() if entry.value]
+
+
+def read_notes(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]:
+    """Return the entries with the notes on tasks: their last values before a time, and then those that follow it."""
+    entries = read_entries(folder, until, cipher, NOTES) if until else []
+    return [it for it in (*entries, *read_entries(folder, until, cipher)) if it.name.startswith(f"{NOTES}/")]
 
 
 def _keep_earlier(entries: dict[str, KeyValue], origin: str, changes: Changes, cipher: Cipher) -> dict[str, KeyValue]:

@@ -14,7 +14,7 @@ from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.node.backup.cut import replay_together, select_batches
-from flowplane_engine.node.backup.entries import read_entries
+from flowplane_engine.node.backup.entries import read_entries, read_notes
 from flowplane_engine.node.backup.erasures import (
     add_peer_erasures,
     decrypt_erasures,
@@ -24,10 +24,10 @@ from flowplane_engine.node.backup.erasures import (
 from flowplane_engine.node.backup.starts import read_backup_starts
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
-from flowplane_engine.protocol.entries import OFFSETS, Entry, Restored, RestoredOffsets
+from flowplane_engine.protocol.entries import NOTES, OFFSETS, Entry, Restored, RestoredOffsets
 from flowplane_engine.protocol.erasures import Erasure, decode_erasures
 from flowplane_engine.protocol.event_log import SPARE_BYTES_FOR_EVENTS
-from flowplane_engine.protocol.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.protocol.history import REPLAY_PLAN, RESTORED_NOTES, PartitionPlan, ReplayPlan
 from flowplane_engine.protocol.messages import FOLDER, Section, has_settings
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.folder import DataFolder
@@ -217,9 +217,8 @@ async def restore(
             write_durably(settings.data / OFF_BY_DEFAULT, b"")
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
         if backup.entries and not has_settings(settings.data):
-            write_privately(
-                folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.entries, is_copy, is_move))
-            )
+            entries = [it for it in backup.entries if is_move or not (it.content and it.name.startswith(f"{NOTES}/"))]
+            write_privately(folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(entries, is_copy, is_move)))
         if not is_move:
             _leave_offsets(backup, requested.timeline, settings.data, folder.path)
         if is_move and replays:
@@ -232,6 +231,9 @@ async def restore(
             mark_erased_trees(replay.engine.state, erasures, settings, requested, read_starts)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
             _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states, is_move=is_move)
+            if backup.entries and not is_move:
+                notes = read_notes(versions.fetched, backup.manifest.until, settings.sealing_keys.cipher)
+                write_privately(folder.path / RESTORED_HISTORY / RESTORED_NOTES, msgspec.json.encode(notes))
     folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
     for partition, state in states.items():
         folder.snapshots_of(partition).save(state.position, state.engine.list_tables)

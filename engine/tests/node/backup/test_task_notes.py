@@ -1,0 +1,88 @@
+"""On real nodes, comments, drafts and the change log outlast a failover, and follow a restore."""
+
+import shutil
+
+import pytest
+from tests.node.backup.cells.restores import restart_all
+from tests.node.backup.store import back_up, find_point, note_time
+from tests.node.cluster.nodes import Cluster
+from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
+from tests.view.settings import change
+from tests.view.tasks.office import MODEL
+
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
+
+VIEW = "--view", "yes"
+
+
+def open_task(client):
+    client.deploy(MODEL)
+    client.start()
+    return f"tasks/{client.keys('tasks')[0]}"
+
+
+def write_notes(client, task, number):
+    change(client, "POST", f"{task}/comments", text=f"Comment {number}")
+    change(client, "PUT", f"{task}/draft", form_data=f'{{"amount": {number}}}')
+
+
+def read_notes(client, task):
+    form = client.ask(f"{task}/form")
+    return [it["text"] for it in form["comments"]], form["draft"]["form_data"]
+
+
+def list_changes(client):
+    return [it["kind"] for it in reversed(client.ask("changes")["items"])]
+
+
+def test_a_failover_keeps_them_and_a_restore_in_place_takes_them_back(tmp_path, prefix):
+    with Cluster(tmp_path, *VIEW, *prefix.options, partitions=1) as cluster:
+        cluster.deploy(MODEL)
+        cluster.wait_for_views()
+        active = cluster.nodes[0].status()["view_node"]
+        other = cluster.nodes[(active + 1) % 3]
+        with ViewClient(other.port, retries=True) as client:
+            task = open_task(client)
+            write_notes(client, task, 1)
+            assert back_up(other) == "done"
+            backed_up = list_changes(client)
+            change(client, "POST", "job-limits", type="pay", concurrent_jobs=1)
+            change(client, "PATCH", "retention", event_days=9)
+            write_notes(client, task, 2)
+
+            cluster.kill_machine(active)
+            shutil.rmtree(cluster.nodes[active].folder)
+
+            cluster.wait_for_views()
+            assert read_notes(client, task) == (["Comment 1", "Comment 2"], '{"amount": 2}')
+            assert list_changes(client) == [*backed_up, "job_limit", "retention"]
+            cluster.start(active)
+            cluster.wait_for_views()
+
+            restart_all(cluster, *VIEW, *prefix.restoring(1))
+
+            assert read_notes(client, task) == (["Comment 1"], '{"amount": 1}')
+            assert list_changes(client) == [*backed_up, "retention"]
+
+
+@pytest.mark.parametrize("folder", ["data", "copy"])
+def test_a_point_in_time_has_no_later_note(tmp_path, prefix, folder):
+    options = *VIEW, *prefix.options, "--archive-interval", "3"
+    with NodeProcess(tmp_path / "data", *options) as node, ViewClient(node.port, retries=True) as client:
+
+        def wait_for_point():
+            now = note_time()
+            node.wait_until(lambda: find_point(prefix, now))
+
+        task = open_task(client)
+        write_notes(client, task, 1)
+        wait_for_point()
+        change(client, "POST", f"{task}/comments", text="Just before")
+        moment = note_time()
+        write_notes(client, task, 2)
+        wait_for_point()
+
+    restoring = *VIEW, *prefix.restoring_time(moment)
+    with NodeProcess(tmp_path / folder, *restoring) as node, ViewClient(node.port, retries=True) as client:
+        assert read_notes(client, task) == (["Comment 1", "Just before"], '{"amount": 1}')
