@@ -4,9 +4,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 from tests.core.partitions import key_at
+from tests.node.canary import list_files_with_data
 from tests.node.cells.payments import cluster, list_results, start_order
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
+from tests.view.settings import change
 
 __all__ = ["cluster"]
 
@@ -35,3 +37,24 @@ def test_a_batch_suspends_and_resumes_the_instances_of_another_cell(cluster):
         repair(type="resume")
 
     assert list_results(cluster, keys) == ["shipped", "cancelled"]
+
+
+@pytest.mark.timeout(600)
+def test_erasures_leave_nothing_of_a_suspended_instance_or_of_a_message_that_one_keeps(cluster):
+    orders = [key_at(1, 2, number) for number in range(2)]
+    tomorrow = (datetime.now(UTC) + timedelta(days=1)).isoformat()
+    erased = cluster.create_on(2, {"order": orders[0], "deadline": tomorrow, "name": "canary-instance"})
+    keeper = cluster.create_on(2, {"order": orders[1], "deadline": tomorrow})
+    with ViewClient(cluster.nodes[0].port, retries=True) as client:
+        for key, order in zip((erased, keeper), orders, strict=True):
+            client.post(f"process-instances/{key}/suspension")
+            client.post("messages/publication", name="paid", correlationKey=order, variables={"card": "canary-card"})
+        cluster.wait_until(lambda: list_files_with_data(cluster.nodes[1].folder, b"canary-card"))
+        cluster.wait_for_views(is_idle=True)
+
+        for selection in ({"instances": [erased]}, {"business_key": orders[1]}):
+            change(client, "POST", "erasures", **selection, cancel_running=True)
+
+        cluster.wait_until(lambda: {it["state"] for it in client.ask("erasures")["items"]} == {"clean"})
+        assert client.keys() == [str(keeper)]
+        assert list_files_with_data(cluster.folder) == []

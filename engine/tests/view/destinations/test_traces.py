@@ -16,6 +16,7 @@ from tests.node.rest.client import result_of
 from tests.servers.collector import Backend, running_collector
 from tests.servers.zipkin import running_zipkin
 from tests.view.client import ViewClient
+from tests.view.connectors.parts import webhook
 from tests.view.destinations.opensearch.exported import ExportScenario
 from tests.view.receiver import NETWORK
 
@@ -158,6 +159,28 @@ def test_each_way_to_start_and_to_work_has_the_context_only_while_there_is_an_ex
     result_of(client.request("DELETE", f"exports/{export}"))
     node.create(metadata=tuple(call_from(8).items()))
     assert [job.customHeaders for job in node.take_jobs()] == ["{}"]
+
+
+@pytest.mark.product
+def test_the_views_routes_and_inbound_webhooks_pass_the_context_on(client, backend):
+    starts = [start("ordered", message("order")), "pay"], [start("hook", message("h"), extensions=webhook("b")), "pay"]
+    client.deploy(process(start(extensions=webhook("a")), service_task("pay"), end(), *starts))
+    create_export(client, backend.url, sampling=0)
+    result_of(client.request("PATCH", "connectors", json={"is_enabled": True}))
+    requests = {
+        "/view/v1/instances": {"process_id": "process"},
+        "/view/v1/messages": {"name": "order"},
+        "/v2/messages/publication": {"name": "order"},
+        "/engine-rest/message": {"messageName": "order"},
+        "/inbound/a": {},
+        "/inbound/b": {},
+    }
+
+    for number, (path, body) in enumerate(requests.items(), 1):
+        response = client.http.post(client.http.base_url.copy_with(path=path), json=body, headers=call_from(number))
+        assert response.is_success, response.text
+
+    assert [read_context(job["customHeaders"]) for job in client.take_jobs("pay")] == [(n, "01") for n in range(1, 7)]
 
 
 @pytest.mark.faults
