@@ -72,6 +72,10 @@ def _count_new(deployment: Json) -> Changes:
     return {"count": (None, sum(bool(it["is_new"]) for it in deployment["items"]))}
 
 
+def _count_changed(outcomes: Json) -> Changes:
+    return {"count": (None, sum(bool(it["is_changed"]) for it in outcomes["items"]))}
+
+
 def _count_erased(report: Json) -> Changes:
     counts = {
         f"{noun}s": (None, int(report[f"{noun}_count"]))
@@ -84,6 +88,9 @@ def _count_erased(report: Json) -> Changes:
 
 # A webhook's messages show what the view does, and the responses about a monitor show its figures.
 _READ = Permission.WORKFLOWS_READ
+_MODELS = Permission.MODELS_WRITE
+# An import has thousands of some requests.
+_HOUR = timedelta(hours=1)
 RULES = {
     "start_repair": Rule(
         "cluster.repair_started", "Started a batch operation", lambda body: _type_of(body["action"]), _summarize
@@ -181,6 +188,16 @@ RULES = {
         "cluster.models_deployed", "Deployed models", of_response=_count_new, needs=Permission.MODELS_WRITE
     ),
     "delete_resource": Rule("cluster.model_deleted", "Deleted a version of a model", needs=Permission.MODELS_WRITE),
+    "open_import": Rule("cluster.import_opened", "Began an import from Camunda 7", needs=_MODELS),
+    "import_deployment": Rule("cluster.models_imported", "Imported models", needs=_MODELS, once_within=_HOUR),
+    "stage_instances": Rule("cluster.instances_staged", "Staged imported instances", needs=_MODELS, once_within=_HOUR),
+    "change_imported_instances": Rule(
+        "cluster.instances_returned", "Left instances to Camunda 7", of_response=_count_changed, needs=_MODELS
+    ),
+    "commit_import": Rule("cluster.import_committed", "Committed an import", needs=_MODELS),
+    "abort_import": Rule("cluster.import_aborted", "Aborted an import", needs=_MODELS),
+    "finish_import": Rule("cluster.import_finished", "Ended the withdrawals of an import", needs=_MODELS),
+    "close_import": Rule("cluster.import_closed", "Closed an import", needs=_MODELS),
     "start_instance": Rule("cluster.instance_started", "Started an instance"),
     "publish_message": Rule("cluster.message_published", "Published a message"),
     "broadcast_signal": Rule("cluster.signal_broadcast", "Broadcast a signal"),

@@ -10,6 +10,7 @@ from tests.architecture.routes import Route
 from tests.automation import RULE, WEBHOOK
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
+from tests.imports import list_steps
 from tests.provisioning.api.conftest import cluster_body
 from tests.sign_in.saml_provider import SETTINGS
 from tests.views import DRAFT_BODY, ORDER_MODEL_BODY
@@ -74,6 +75,9 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,
+    **{
+        ("post", f"/api/v1/clusters/<uuid:cluster_id>/view/{path}"): body for path, body in list_steps("walked").items()
+    },
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/job-limits"): {"type": "pay", "concurrent_jobs": 1},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/job-limits/deletion"): {"type": "pay"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/cluster-variables"): {"name": "A", "value": "1"},

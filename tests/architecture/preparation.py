@@ -17,6 +17,7 @@ from tests.architecture.conftest import TenantResources
 from tests.architecture.routes import Route
 from tests.engine_releases import LATER_RELEASE
 from tests.factories import unique
+from tests.imports import prepare_step
 from tests.provisioning.rows import make_healthy, offer_downgrade, offer_other_region, put_on_former_engine
 from tests.views import ViewEngine
 
@@ -72,6 +73,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
         if "/changes/" in route.pattern:
             ids |= dict.fromkeys(("change_id", "key"), engine.add_change())
+        if "/view/import" in route.pattern:
+            prepare_step(engine, route.pattern.partition("/view/")[2])
         if "draft_id" in route.pattern:
             ids |= engine.add_draft()
         if "job-limit" in route.pattern:

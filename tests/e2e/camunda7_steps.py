@@ -6,6 +6,7 @@ from base64 import b64encode
 import requests
 
 from tests.camunda7_models import BEAN, EXTERNAL, SUMMARY, check_report, write_process, write_project
+from tests.imports import list_steps
 
 
 def report_on_marked_models(customer, cluster_id, text):
@@ -52,6 +53,23 @@ def run_marked_model(customer, cluster_id, variables, text):
     assert f"Object:{text}" in customer.page(f"{view}/instances/{key}")
     assert customer.api("GET", f"{view}/instances/{key}/variables")["items"][0]["type"] == f"Object:{text}"
     assert text in customer.page(f"{view}/worker-code?type={text}&dialect=camunda7")
+
+
+def import_marked_instance(customer, cluster_id, text):
+    """The import is aborted, so the instance does not count."""
+    view = f"/clusters/{cluster_id}/view"
+    steps = list_steps(f"{text}-old")
+    for path in ("import/deployments", "import/instances"):
+        assert text in str(customer.api("POST", f"{view}/{path}?dry_run=true", steps[path]))
+    for path in ("import", "import/deployments", "import/instances", "import/instances/changes"):
+        assert text in str(customer.api("POST", f"{view}/{path}", steps[path]))
+    assert customer.api("GET", f"{view}/import")["staged_count"] == 1
+    assert text in str(customer.api("GET", f"{view}/import/instances?cursor={text}"))
+    customer.api("POST", f"{view}/import/abort", steps["import/abort"])
+    for path in ("import/commit", "import/finish"):
+        assert customer.request("POST", f"{view}/{path}", steps[path]).status_code == 409
+    while customer.api("POST", f"{view}/import/closure", steps["import/closure"])["phase"]:
+        pass
 
 
 def report_in_browser(ada, cluster_id, checker, folder):

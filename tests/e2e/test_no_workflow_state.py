@@ -27,7 +27,7 @@ from provisioning.backends.local.layout import RegionFolder
 from tests.e2e import losses, monitor_requests
 from tests.e2e.automation_requests import connect_without_secret, receive_events
 from tests.e2e.bills import download_bills
-from tests.e2e.camunda7_steps import report_on_marked_models, run_marked_model
+from tests.e2e.camunda7_steps import import_marked_instance, report_on_marked_models, run_marked_model
 from tests.e2e.canaries import (
     control_plane_files,
     files,
@@ -232,6 +232,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         try_decision(view, customer, cluster_id, canaries)
         report_on_marked_models(customer, cluster_id, canaries["reported model"])
         run_marked_model(customer, cluster_id, variables, canaries["Camunda 7 data"])
+        import_marked_instance(customer, cluster_id, canaries["Camunda 7 data"])
         view.export()
         view.read_kafka()
         view.manage_sender_keys()

@@ -8,7 +8,7 @@ fails does it drop the engine and read the log again.
 from __future__ import annotations
 
 from io import BytesIO
-from typing import TYPE_CHECKING, Self, assert_never
+from typing import TYPE_CHECKING, Self, TypeVar, assert_never
 
 import msgspec
 from msgspec.structs import replace
@@ -99,6 +99,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, MutableSequence, Sequence
 
     from flowplane_engine.core.flow.tracing import Tracer
+    from flowplane_engine.core.imports.phases import Imports
     from flowplane_engine.core.limits.memory_limits import MemoryLimits
     from flowplane_engine.core.migration.notices import Notice
     from flowplane_engine.core.records.attachment_rows import Attachment
@@ -116,6 +117,8 @@ __all__ = [
     "ReceiptFailed",
     "RejectionCode",
 ]
+
+_T = TypeVar("_T")
 
 # While a defect hides when the next item is due, the due items are processed this often.
 _FALLBACK_POLL_MS = 1000
@@ -468,6 +471,21 @@ class Engine:
     def find_process(self, process_id: str, process_key: int) -> Process:
         """Return a version by its key, or else the latest one. Raises `CommandRejected`."""
         return self._deployments.find_process(process_id, -1, process_key)
+
+    @property
+    def imports(self) -> Imports:
+        """The commands of an import from Camunda 7, whose code few nodes need."""
+        from flowplane_engine.core.imports.phases import Imports  # noqa: PLC0415
+
+        return Imports(self._tokens, self._catcher, self._suspensions, self._execution.run)
+
+    def extend_import(self, command: Callable[[Imports], _T]) -> _T:
+        """Run one of those that add to the state."""
+        return command(self.imports)
+
+    def settle_import(self, command: Callable[[Imports], _T]) -> _T:
+        """Run one of the others, which a full node must still take."""
+        return command(self.imports)
 
     def plan_deployment(self, read: list[tuple[str, Model]], max_format: int = LATEST_FORMAT) -> DeploymentPlan:
         """Refuse as `deploy` would, but change nothing."""

@@ -23,6 +23,7 @@ from tenants.roles import VIEW_SCOPES, Role
 from tests.config.schemas import to_strict_schema
 from tests.conftest import set_role
 from tests.factories import make_person, make_user, unique
+from tests.imports import prepare_step
 from tests.provisioning.conftest import cluster_request
 from tests.views import view_engine
 from tests.waiting import wait_until
@@ -102,6 +103,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids |= view_engine.add_sender_key()
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_decision()
+    prepare_step(view_engine, "import/commit")
     ids |= view_engine.add_draft()
     ids["change_id"] = view_engine.add_change()
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from flowplane_engine.core.partitioning import ALL_OTHERS
-from flowplane_engine.core.records.events import ControlsChanged, LogPurged
+from flowplane_engine.core.records.events import ControlsChanged, LedgerReset, LogPurged
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.waits.pauses import record_pauses
 from flowplane_engine.core.waits.suspension_marks import drop_signals
@@ -41,5 +41,9 @@ def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
 def adopt_controls(tokens: Tokens, controls: Controls) -> None:
     """Replace this partition's controls."""
     if controls != tokens.state.controls:
+        before, after = (it.current_import and it.current_import.id for it in (tokens.state.controls, controls))
+        if before != after:
+            require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+            tokens.emit(LedgerReset())
         tokens.emit(ControlsChanged(controls))
         tokens.budgets.read_limits()

@@ -113,7 +113,7 @@ class Deployments:
             if isinstance(model, Process):
                 self._install(name, model, plan.waits[model.id])
             else:
-                self._install_resource(name, model)
+                self._install_resource(name, model, {})
         return [self._describe(name, model, last_key) for name, model in read]
 
     def plan(self, read: list[tuple[str, Model]], max_format: int) -> DeploymentPlan:
@@ -224,7 +224,8 @@ class Deployments:
                 return False
         return _content_of(latest) == _content_of(model) and is_camunda7(latest) == is_camunda7(model)
 
-    def _install_resource(self, name: str, model: DecisionFile | Form) -> None:
+    def _install_resource(self, name: str, model: DecisionFile | Form, former: dict[str, tuple[int, str]]) -> None:
+        """`former` has the number and the id that each imported decision had."""
         next_version = self._state.catalogue.next_version
         key = self._state.next_key()
         resource: AddResource
@@ -235,9 +236,17 @@ class Deployments:
                 decision.id: (key + index, next_version(ResourceKind.DECISION, decision.id))
                 for index, decision in enumerate(model.decisions)
             }
+            decisions |= {it: (decisions[it][0], number) for it, (number, _) in former.items()}
+            former_ids = {it: former_id for it, (_, former_id) in former.items()}
             version = next_version(ResourceKind.DMN_FILE, model.id)
             resource = AddDecisions(
-                key + len(decisions), version, model.xml, decisions, name, is_camunda7=model.is_camunda7
+                key + len(decisions),
+                version,
+                model.xml,
+                decisions,
+                name,
+                is_camunda7=model.is_camunda7,
+                former_ids=former_ids,
             )
         self.add_resource(resource)
         self._tokens.send(ALL_OTHERS, resource)
@@ -276,12 +285,16 @@ class Deployments:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the {description} is deployed.")
         return decision
 
-    def _plan_start_events(self, resource_name: str, process: Process) -> list[PlannedWait]:
+    def _plan_start_events(
+        self, resource_name: str, process: Process, only: Sequence[EventType] = tuple(EventType)
+    ) -> list[PlannedWait]:
         """Evaluate a process's start events. Messages need no subscription: their names are stored on the process."""
         context = Context({}, self._state.now, self._state.cluster_variables.platform)
         waits: list[PlannedWait] = []
         for start in process.start_events:
             assert start.event is not None
+            if start.event.type not in only:
+                continue
             if start.condition is not None:
                 # A conditional start event needs no wait: a client asks for its evaluation, on any partition.
                 continue
@@ -299,14 +312,17 @@ class Deployments:
             process.start_messages[name] = start.index
         return waits
 
-    def _install(self, resource_name: str, process: Process, waits: list[PlannedWait]) -> None:
+    def _install(
+        self, resource_name: str, process: Process, waits: list[PlannedWait], former: tuple[int, str] | None = None
+    ) -> None:
+        """`former` is the number and the id that an imported version had."""
         state = self._state
         previous = state.latest.get(process.id)
         if previous is not None:
             for wait in state.instances[previous.key].waits:
                 self._tokens.emit(WaitEnded(wait.key))
         key = state.next_key()
-        version = state.catalogue.next_version(ResourceKind.PROCESS, process.id)
+        version, former_id = former or (state.catalogue.next_version(ResourceKind.PROCESS, process.id), "")
         request = AddProcess(
             key,
             version,
@@ -323,6 +339,7 @@ class Deployments:
             adopts_correlation_key=process.is_camunda7
             and bool(process.start_messages)
             and self._tokens.can_use_format(OUTAGES_FORMAT),
+            former_id=former_id,
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)

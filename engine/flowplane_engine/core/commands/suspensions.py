@@ -9,9 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.records.events import ArrivalTaken, InstanceResumed
+from flowplane_engine.core.records.import_rows import TreeState
 from flowplane_engine.core.records.requests import DeliverMessage
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
+from flowplane_engine.core.tables.camunda7_ids import name_execution
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.waits.kept_arrivals import report_room
 from flowplane_engine.core.waits.suspending import begin_suspension, list_waits
@@ -49,6 +51,7 @@ class Suspensions:
         suspension = root.suspension
         if suspension is None:
             return False
+        self._check_not_staged(root)
         self._tokens.emit(InstanceResumed(root.key, self._state.now, list(suspension.holds)))
         self._retention.note_resumption(suspension.behind_since)
         self._reopen_subscriptions(root, suspension)
@@ -63,6 +66,14 @@ class Suspensions:
                 self._turns.lending.note_arrival(key, arrival)
             self._turns.woken[key] = None
         return True
+
+    def _check_not_staged(self, root: ElementInstance) -> None:
+        entry = self._state.import_ledger.trees.get(name_execution(root))
+        if entry is not None and entry.key == root.key and entry.state is TreeState.STAGED:
+            reason = (
+                f"The instance {root.key} is a staged copy from Camunda 7. Only `flowctl import commit` resumes it."
+            )
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
     def discard(self, root: ElementInstance) -> None:
         """End the suspension of a tree that is about to be cancelled, so that its listeners can run."""

@@ -19,6 +19,7 @@ from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.decision_records import EvaluationRecord
 from flowplane_engine.core.records.deployment_events import *  # noqa: F403
 from flowplane_engine.core.records.event_base import Event as Event
+from flowplane_engine.core.records.import_events import *  # noqa: F403
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.order_events import *  # noqa: F403
 from flowplane_engine.core.records.partition_events import *  # noqa: F403 - all events are imported from here

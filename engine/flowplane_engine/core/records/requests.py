@@ -9,6 +9,8 @@ from typing import Final, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.records.import_rows import ImportStatus
+
 
 class _Request(msgspec.Struct, array_like=True, gc=False, tag_field="request"):
     """Base class of all requests."""
@@ -161,6 +163,7 @@ class Controls(_Request, tag=9):
     document_count: int = 0
     pauses: tuple[Pause, ...] = ()
     tenant_id: str = ""
+    current_import: ImportStatus | None = None
 
     def skip_pauses(self, process_ids: tuple[str, ...], time: int) -> int:
         """Return when work of these processes runs that is due at a time, or 0 if it waits for a person."""

@@ -78,6 +78,7 @@ def list_memory(state: State) -> rows.Tables:
         deferred_requests=state.deferred_requests,
         erased_roots=sorted(state.erased_roots),
         changes=state.changes,
+        import_ledger=state.import_ledger,
         deployments=list(state.deployments.values()),
     )
 
@@ -122,6 +123,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.cluster_variables = ClusterVariables(tables.cluster_variables)
     state.restore_shares(tables.job_shares)
     state.changes = tables.changes
+    state.import_ledger = tables.import_ledger
     state.deployments = {record.key: record for record in tables.deployments}
     state.holds = tables.holds
     state.kept_signals = tables.kept_signals
@@ -143,8 +145,7 @@ def _load_definitions(tables: rows.Tables) -> State:
         if process.key not in tables.deleted:
             latest[process.process_id] = max(process.key, latest.get(process.process_id, 0))
     for key, names in tables.deleted.items():
-        state.catalogue.add(key, names)
-        state.catalogue.delete(key)
+        state.catalogue.add_deleted(key, names)
     for key in sorted(latest.values()):
         state.make_latest(state.processes[key])
     state.latest = {process_id: state.latest[process_id] for process_id in latest}

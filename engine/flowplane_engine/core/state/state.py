@@ -24,6 +24,7 @@ from flowplane_engine.core.partitioning import (
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.records.changes import Change
 from flowplane_engine.core.records.freeze import NO_FREEZE
+from flowplane_engine.core.records.import_rows import ImportLedger
 from flowplane_engine.core.records.requests import (
     NO_JOBS,
     Controls,
@@ -35,6 +36,7 @@ from flowplane_engine.core.records.requests import (
 from flowplane_engine.core.state.attachment_table import AttachmentTable
 from flowplane_engine.core.state.due_times import DueTimes
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FORMAT
+from flowplane_engine.core.state.import_appliers import find_import_appliers
 from flowplane_engine.core.state.order_appliers import OrderAppliers, shift_order
 from flowplane_engine.core.state.start_key_table import StartKeyTable
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
@@ -163,6 +165,7 @@ class State:
         self.untimed_change_at = 0
         # The erased trees that older data has brought back (`core.commands.erased_trees`).
         self.erased_roots: set[int] = set()
+        self.import_ledger = ImportLedger()
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -287,6 +290,7 @@ class State:
             **self.attachments.appliers,
             **self.start_keys.appliers,
             **OrderAppliers(self).appliers,
+            **find_import_appliers(self),
             e.MessagePublished: self._publish_message,
             e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
             e.MessageExpired: lambda event: self.messages.remove(event.key),
@@ -418,6 +422,13 @@ class State:
             if len(counts) >= HOURS_KEPT:
                 del counts[min(counts)]
         counts[hour] = counts.get(hour, 0) + 1
+
+    def correct_starts(self, time: int, count: int) -> None:
+        """Add to the number of instances that have started in the hour of a time."""
+        hour = time // HOUR_MS
+        self.started_by_hour[hour] = self.started_by_hour.get(hour, 0) + count
+        if not self.started_by_hour[hour]:
+            del self.started_by_hour[hour]
 
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         self.due.bring_forward(event.milliseconds)

@@ -34,12 +34,20 @@ class VersionCatalogue:
             self._highest[kind, model_id] = max(self._highest.get((kind, model_id), 0), version)
 
     def delete(self, key: int) -> None:
-        """Mark the versions under a key as deleted. Their numbers are never used again."""
+        """Mark the versions under a key as deleted. Only an import uses their numbers again."""
         self.deleted[key] = self.deployed.pop(key)
         for kind, model_id, version in self.deleted[key]:
             # A salvaged first partition may have given out a number twice.
             if (keys := self._keys[kind, model_id]).get(version) == key:
                 del keys[version]
+
+    def add_deleted(self, key: int, names: list[VersionName]) -> None:
+        """List what was deployed and then deleted. An import may have given its numbers to other keys since."""
+        if key in self.deployed:
+            self.delete(key)
+        self.deleted[key] = names
+        for kind, model_id, version in names:
+            self._highest[kind, model_id] = max(self._highest.get((kind, model_id), 0), version)
 
     def take_back(self, key: int) -> None:
         """Forget the newest key, whose deployment has failed. Its numbers are used again."""

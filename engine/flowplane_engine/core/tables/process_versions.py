@@ -118,6 +118,15 @@ class ProcessVersions(Mapping[int, Process]):
         """Return the key of the newest version with this id from Camunda 7, or 0."""
         return max((row.key for row in self._packed.values() if row.former_id == former_id), default=0)
 
+    def read_former_id(self, key: int) -> str:
+        """Return the id that an imported version had in Camunda 7, or ""."""
+        return self._packed[key].former_id
+
+    def index_former_ids(self) -> dict[str, int]:
+        """Return the keys of the imported versions that are deployed, by their former ids."""
+        deployed = self._catalogue.deployed
+        return {row.former_id: key for key, row in self._packed.items() if row.former_id and key in deployed}
+
     def read_tag(self, key: int) -> str:
         """Return a version's tag, without compiling it."""
         if key not in self._tags:

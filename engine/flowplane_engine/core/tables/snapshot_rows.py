@@ -26,6 +26,7 @@ from flowplane_engine.core.records.events import (
     Step,
 )
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
+from flowplane_engine.core.records.import_rows import ImportLedger
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import AddResource, ClusterVariable, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.tables.holds import Hold, KeptSignals, Suspension
@@ -249,6 +250,7 @@ class Tables(_Row):
     erased_roots: list[int] = []
     suspension_marks: dict[int, int] = {}
     deployments: list[DeploymentRecorded] = []
+    import_ledger: ImportLedger = msgspec.field(default_factory=ImportLedger)
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -57,7 +57,12 @@ async def store_files(
 
 
 async def upload_file(
-    handlers: Handlers, name: str, content: memoryview, value_info: Mapping[str, object], uploads: list[str]
+    handlers: Handlers,
+    name: str,
+    content: memoryview,
+    value_info: Mapping[str, object],
+    uploads: list[str],
+    document_id: str = "",
 ) -> TypedValue:
     """Store one variable's file, and return the variable. Raises `Refused`."""
     try:
@@ -67,7 +72,8 @@ async def upload_file(
     metadata = AttachmentMetadata(content_type=details.mime_type or "", file_name=details.filename)
     if details.encoding:
         metadata.custom_properties["encoding"] = msgspec.Raw(msgspec.json.encode(details.encoding))
-    reference = await store_file(handlers, UploadedFile(content, metadata, 0), f"{VARIABLE_PREFIX}{uuid.uuid4()}")
+    document_id = document_id or f"{VARIABLE_PREFIX}{uuid.uuid4()}"
+    reference = await store_file(handlers, UploadedFile(content, metadata, 0), document_id)
     uploads.append(reference["documentId"])
     return TypedValue(msgspec.Raw(msgspec.json.encode(reference)), "File", {"transient": details.transient})
 

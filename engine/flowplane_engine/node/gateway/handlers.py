@@ -24,7 +24,7 @@ from flowplane_engine.node.gateway.calls.variable_changes import VariableChangeC
 from flowplane_engine.node.gateway.work_kinds import taking_turns
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found
+    from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Found, ImportCall
     from flowplane_engine.node.partitions.partition import Partition
 
 Handlers: TypeAlias = dict[str, Callable[[Any], Any]]
@@ -117,7 +117,15 @@ def partition_handlers(partition: Partition) -> Handlers:
         # These take their turns once their command is decoded.
         "RunCamunda7": partial(_run_camunda7, partition),
         "StartCamunda7": partial(_run_camunda7, partition),
+        "RunImport": partial(_run_import, partition),
+        "DecideImport": partial(_run_import, partition),
     }
+
+
+async def _run_import(partition: Partition, call: ImportCall) -> Found:
+    from flowplane_engine.node.gateway.imports.dispatch import run_call  # noqa: PLC0415 - as in `_load_camunda7`
+
+    return await run_call(partition, call)
 
 
 async def _run_camunda7(partition: Partition, call: Camunda7Call) -> Found:

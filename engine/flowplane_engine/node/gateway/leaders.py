@@ -38,7 +38,9 @@ _RESPONSE_SECONDS: Final = 45.0
 _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
-_CHANGES: Final = frozenset({"SetJobLimit", "ChangeClusterVariable", "DeleteResource", "DeleteDeployment"})
+_CHANGES: Final = frozenset(
+    {"DecideImport", "SetJobLimit", "ChangeClusterVariable", "DeleteResource", "DeleteDeployment"}
+)
 _CONTROLS: Final = frozenset({"PauseProcess", "SetLimits"})
 _STARTS: Final = frozenset({"CreateProcessInstance", "CreateProcessInstanceWithResult"})
 _MESSAGES: Final = frozenset({"PublishMessage", "CorrelateMessage"})

@@ -423,6 +423,14 @@ class Camunda7Call(OwnMessage):
     variables: bytes
 
 
+class ImportCall(OwnMessage):
+    """An encoded command of `node.gateway.imports.commands`."""
+
+    partition: int
+    import_id: str
+    command: bytes
+
+
 ATTACHMENT_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "BeginAttachment": (NewAttachment, AttachmentFound),
     "ContinueAttachment": (PieceTransfer, Done),
@@ -436,6 +444,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     **ATTACHMENT_CALLS,
     "RunCamunda7": (Camunda7Call, Found),
     "StartCamunda7": (Camunda7Call, Found),
+    "RunImport": (ImportCall, Found),
+    "DecideImport": (ImportCall, Found),
     "GetProcessXml": (Lookup, Found),
     "DeployPreviewed": (PreviewedDeployment, DeployedVersions),
     "DeleteDeployment": (DeploymentRemoval, DeploymentRemoval),

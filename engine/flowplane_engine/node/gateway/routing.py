@@ -83,6 +83,7 @@ class Router:
             "CancelInstances": lambda request: request.partition,
             "DeleteMessages": lambda request: request.partition,
             "Purge": lambda request: request.partition,
+            **dict.fromkeys(("RunImport", "DecideImport"), lambda request: request.partition),
             **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
         }
         routed: Handlers = {name: partial(self._route, name, choose) for name, choose in choices.items()}

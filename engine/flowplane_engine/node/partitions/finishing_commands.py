@@ -35,6 +35,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.set_job_limit,
         Engine.set_limits,
         Engine.set_variables,
+        Engine.settle_import,
         Engine.suspend_instance,
         Engine.throw_error,
         Engine.update_job_retries,

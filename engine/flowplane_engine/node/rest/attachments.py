@@ -148,10 +148,11 @@ async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, stor
         with suppress(Refused, *NODE_ERRORS):
             await handlers["DeleteAttachments"](own.AttachmentRemoval([begun.key]))
         raise
-    return _describe(begun, store_id or _STORE_ID)
+    return describe_reference(begun, store_id or _STORE_ID)
 
 
-def _describe(attachment: Attachment, store_id: str) -> dict[str, Any]:
+def describe_reference(attachment: Attachment, store_id: str = _STORE_ID) -> dict[str, Any]:
+    """Return the value with which a variable refers to a document."""
     return {
         REFERENCE_MARK: "camunda",
         "storeId": store_id,

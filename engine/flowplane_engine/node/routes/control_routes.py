@@ -23,7 +23,13 @@ from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, NewLim
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.request import read_view_response
-from flowplane_engine.node.routes import cluster_variable_routes, job_limit_routes, model_routes, upload_routes
+from flowplane_engine.node.routes import (
+    cluster_variable_routes,
+    import_routes,
+    job_limit_routes,
+    model_routes,
+    upload_routes,
+)
 from flowplane_engine.node.routes import control_schemas as schemas
 from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
 from flowplane_engine.node.routes.capacity_reports import CAPACITY_TOPIC, report_fullest, serve_capacity
@@ -72,6 +78,8 @@ def list_routes() -> list[Route[GatewayRequest]]:
         *upload_routes.route.routes,
         *job_limit_routes.route.routes,
         *cluster_variable_routes.route.routes,
+        *import_routes.read.routes,
+        *import_routes.change.routes,
     ]
 
 

@@ -12,7 +12,9 @@ from flowplane_engine.core.tables.snapshot_rows import read_tables
 from flowplane_engine.view.history import attachments, former_ids, suspensions
 from flowplane_engine.view.history.aggregates import Aggregates
 from flowplane_engine.view.history.elements import Elements
+from flowplane_engine.view.history.imports import ImportedTrees
 from flowplane_engine.view.history.jobs import ADD_MISSING_JOBS
+from flowplane_engine.view.history.retention import delete_discarded
 from flowplane_engine.view.history.subscriptions import ADD_MISSING_SUBSCRIPTIONS
 from flowplane_engine.view.history.tables.database import key_range, transaction
 from flowplane_engine.view.history.tables.gaps import add_gap, list_gaps
@@ -83,6 +85,8 @@ class Projection:
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
         self._appliers |= attachments.find_appliers(database) | suspensions.find_appliers(database)
         self._appliers |= former_ids.find_appliers(database)
+        self._imports = ImportedTrees(database, self._elements)
+        self._appliers |= self._imports.appliers
         self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
@@ -97,7 +101,7 @@ class Projection:
         with transaction(self._database):
             elements.aggregates = Aggregates()
             elements.is_restoring = False
-            if self._database.execute(_HAS_JOURNAL).fetchone():
+            if has_journal := self._database.execute(_HAS_JOURNAL).fetchone():
                 self._store(batches, elements.buffer.store_history)
             else:
                 for is_buffered, group in groupby(batches, self._is_buffered):
@@ -111,6 +115,8 @@ class Projection:
             if self.tasks.position == self.position:
                 self.tasks.apply(batches, position)
             self._store_position(position, checksum)
+        while self._imports.has_discarded and not has_journal:
+            self._imports.has_discarded = delete_discarded(self._database, elements.now)
 
     def restore(self, state: memoryview, position: int) -> Iterator[None]:
         """Continue from a snapshot, keep the known past, and store the rest as a gap. Yields between transactions.

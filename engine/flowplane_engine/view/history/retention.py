@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.losses import LossKind
-from flowplane_engine.support.times import DAY, HOUR
+from flowplane_engine.support.times import DAY, HOUR, MINUTE
 from flowplane_engine.view.history.aggregates import ADD_PACE
 from flowplane_engine.view.history.sums.summing import sum_before_deletion
 from flowplane_engine.view.history.tables.database import TRACE_TABLES, measure_bytes, release_unused, transaction
@@ -25,6 +25,8 @@ EVENTS_MS: Final = 90 * DAY
 PAST_MS: Final = 8 * 7 * DAY
 _ACTIVITY_MS: Final = 25 * HOUR
 _PACE_BY_MINUTE_MS: Final = 3 * HOUR
+# Exports need this time to report the end of a discarded copy.
+_DISCARDED_MS: Final = 10 * MINUTE
 _AT_ONCE: Final = 500
 _TOPICS_SHARE: Final = 0.1
 # The table and its index both have the name and the key.
@@ -56,6 +58,8 @@ def delete_old(
     messages_ms: int = MESSAGES_MS,
 ) -> Iterator[None]:
     """Delete what has outlived its retention. Yields between transactions."""
+    while delete_discarded(database, now - _DISCARDED_MS):
+        yield
     for outcome, is_troubled in _OUTCOMES:
         while _delete_instances(database, outcome, now - (troubled_ms if is_troubled else completed_ms)):
             yield
@@ -67,6 +71,18 @@ def delete_old(
         database.execute("DELETE FROM pace WHERE slot < ?", (now - PAST_MS,))
         database.execute("DELETE FROM presence WHERE until < ?", (now - PAST_MS,))
         database.execute("DELETE FROM workers WHERE seen_at < ?", (now - COMPLETED_MS,))
+
+
+def delete_discarded(database: sqlite3.Connection, until: int) -> bool:
+    """Delete some copies that an import has discarded until a time. An application would take them for finished."""
+    keys = database.execute(
+        "SELECT instance FROM discarded_copies WHERE time <= ? LIMIT ?", (until, _AT_ONCE)
+    ).fetchall()
+    if keys:
+        delete_instances(database, keys)
+        with transaction(database):
+            database.executemany("DELETE FROM discarded_copies WHERE instance = ?", keys)
+    return bool(keys)
 
 
 def delete_large_values(database: sqlite3.Connection, max_bytes: int, losses: LossCounter) -> Iterator[None]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, Union
 import msgspec
 
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.state.undo import definitions, holds, instances, messages, waits
+from flowplane_engine.core.state.undo import definitions, holds, imports, instances, messages, waits
 
 if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
@@ -59,7 +59,7 @@ def _check_storage(plan: Plan) -> Plan:
     return check_and_plan
 
 
-UNDOABLE: Final = instances.PLANS | waits.PLANS | messages.PLANS | holds.PLANS | definitions.PLANS
+UNDOABLE: Final = instances.PLANS | waits.PLANS | messages.PLANS | holds.PLANS | definitions.PLANS | imports.PLANS
 PLANS: Final[dict[type[e.Event], Plan]] = {
     **dict.fromkeys(e.EVENTS, lambda *_: (_refuse,)),
     **UNDOABLE,

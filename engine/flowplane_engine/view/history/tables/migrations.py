@@ -198,6 +198,8 @@ MIGRATIONS: Final = {
         ),
     ),
     86: Migration(failure_details.TABLES, statements=failure_details.STATEMENTS),
+    # The instances that an import has discarded, until `retention.delete_discarded` deletes them.
+    87: Migration(tables={"discarded_copies": "(instance INTEGER PRIMARY KEY, time INT)"}),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -1,0 +1,98 @@
+"""The commands in an `ImportCall`, and their results. They travel as JSON, in which variables keep their text."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+import msgspec
+
+from flowplane_engine.core.imports.models import SourceDeployment, StartTimer
+from flowplane_engine.core.imports.staging import Tree, TreeAction
+from flowplane_engine.core.records.import_rows import ImportStatus, TreeEntry, TreeState
+
+
+class _Command(msgspec.Struct, tag=True):
+    pass
+
+
+class ReadStatus(_Command):
+    """Asks for the `ImportStatus`, which may be null."""
+
+
+class ReadProgress(_Command):
+    """Asks for a `Progress`."""
+
+
+class Progress(msgspec.Struct):
+    """One partition's part of an import. `version_keys` has its versions that are still deployed, the oldest first."""
+
+    status: ImportStatus | None
+    counts: dict[TreeState, int]
+    source: bytes
+    deployment_ids: list[str]
+    version_keys: list[int]
+
+
+class ListTrees(_Command):
+    """Asks for the next entries in the order of their ids, as `Entries`."""
+
+    state: TreeState | None
+    after: str
+    limit: int
+
+
+Entries: TypeAlias = list[tuple[str, TreeEntry]]
+
+
+class Open(_Command):
+    """Begins an import."""
+
+    source: bytes
+    partitions: int
+
+
+class Deploy(_Command):
+    """Imports a deployment, and returns a list of `FileOutcome`."""
+
+    deployment: SourceDeployment
+    is_dry_run: bool
+
+
+class Stage(_Command):
+    """Stages trees, and returns a list of `Outcome`."""
+
+    trees: list[Tree]
+
+
+class ChangeTrees(_Command):
+    """Decides where trees run, and returns a list of `Outcome`."""
+
+    action: TreeAction
+    ids: list[str]
+
+
+class Settle(_Command):
+    """Releases or discards staged trees for a few seconds."""
+
+
+class Commit(_Command):
+    """Decides for the cluster."""
+
+    timers: list[StartTimer]
+
+
+class Abort(_Command):
+    """Decides for the source."""
+
+
+class Finish(_Command):
+    """Ends the time for withdrawals."""
+
+
+class Close(_Command):
+    """Forgets the import."""
+
+
+# All partitions must learn of these.
+Decision: TypeAlias = Open | Deploy | Commit | Abort | Finish | Close
+Command: TypeAlias = Decision | ReadStatus | ReadProgress | ListTrees | Stage | ChangeTrees | Settle
