@@ -24,6 +24,10 @@ VARIABLES = {
     "FLOWPLANE_AUDIENCE": "The audience to ask GitHub for. Default: the API's address.",
     "FLOWPLANE_CONTEXT": "The context to use without a token or client id. Default: the current one.",
     "FLOWPLANE_CONTEXTS_FILE": "Default: `flowctl/contexts.json` in the user's configuration folder.",
+    "FLOWPLANE_SOURCE_USER": "For `flowctl import`: an administrator of the Camunda 7.",
+    "FLOWPLANE_SOURCE_PASSWORD": "That user's password.",
+    "FLOWPLANE_SOURCE_TOKEN": "Instead of these two: a bearer token for the Camunda 7.",
+    "FLOWPLANE_SOURCE_CA_BUNDLE": "A PEM file with the Camunda 7's private certificate authority.",
 }
 
 

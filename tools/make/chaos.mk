@@ -5,7 +5,7 @@
 chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
 	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases \
-		chaos-operations chaos-cells chaos-models chaos-nodes chaos-releases chaos-waves chaos-sleep
+		chaos-operations chaos-cells chaos-models chaos-nodes chaos-releases chaos-waves chaos-sleep chaos-import
 else
 	$(call run_chosen,chaos)
 endif
@@ -27,7 +27,7 @@ chaos-k8s-histories: setup-kubernetes setup-faults #: Run the third part of NAME
 	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/kubernetes/test_kubernetes_histories.py $(ARGS)
 
 chaos-engine: setup-faults setup-servers #: Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
-	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP --ignore tests/core/combined --ignore tests/node/sleep $(ARGS)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP --ignore tests/core/combined --ignore tests/node/sleep --ignore tests/node/imports $(ARGS)
 
 chaos-models: setup-development #: Compare 10,000 generated models with the reference interpreter (MODEL_SEED=7: one model)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -n 2 --dist worksteal tests/core/combined $(ARGS)
@@ -40,6 +40,9 @@ chaos-cells: setup-faults #: Compare 5,000 simulated outages of cells with one p
 
 chaos-sleep: setup-development #: Race 200 sleeps with calls, timers, kills and revocations, beside twins that never sleep (SEED=1)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos tests/node/sleep $(ARGS)
+
+chaos-import: setup-servers #: Import 300 generated walks halfway from Camunda 7.24.0, and kill the importer after each request
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m servers tests/node/imports/test_walks.py tests/node/imports/test_kills.py $(ARGS)
 
 chaos-kills: setup-development #: Kill a worker at every point of every reconciliation
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)

@@ -1,0 +1,275 @@
+"""The steps of an import, in the order that keeps an instance from being active in both engines.
+
+An original is suspended before its copy is staged. It is activated only once the cluster has recorded that its copy
+will never run. Each step begins from what the cluster has recorded, so it continues after a kill at any point.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
+from uuid import uuid4
+
+from flowplane_client.errors import Conflict, InvalidRequest
+from flowplane_client.imports import freeze
+from flowplane_client.imports.application import Application, Selection
+from flowplane_client.imports.documents import DocumentReader
+from flowplane_client.imports.freeze import EarlierSuspensions
+from flowplane_client.imports.instances import InstanceSender
+from flowplane_client.imports.models import Models
+from flowplane_client.imports.report import Report
+from flowplane_client.imports.source import Json, Source, join_path, split_into
+from flowplane_client.imports.target import Target
+
+_IDS_AT_ONCE = 200
+_NEXT_STEPS = {
+    None: "The cluster has no import. Begin one with `flowctl import stage`.",
+    "open": "The cluster's import is not committed. Use `flowctl import commit` or `flowctl import abort`.",
+    "committed": "The cluster's import is committed. Use `flowctl import withdraw` or `flowctl import finish`.",
+    "finishing": "The cluster's import is being finished. Run `flowctl import finish` again.",
+    "aborted": "The cluster's import is being aborted. Run `flowctl import abort` again.",
+}
+
+
+class Handover:
+    """One command's work on a source and a cluster."""
+
+    def __init__(
+        self, source: Source, target: Target, show: Callable[[str, int, int], None], *, has_new_address: bool = False
+    ) -> None:
+        """`show` gets the name of a step, how many of its items are done, and how many it has."""
+        self.target = target
+        self._source = source
+        self._show = show
+        self._has_new_address = has_new_address
+
+    def check(self, selection: Selection, leave: Iterable[str] = ()) -> Report:
+        """Say what an import would do, and change nothing."""
+        self.require_phase(None, "open")
+        report = Report()
+        application, earlier = self._begin(selection, report)
+        left = {*self._check_roots(application, leave), *self.target.list_ids("returning")}
+        models = Models(application, earlier)
+        models.send(self.target, report, partial(self._show, "Checking deployments"), is_dry_run=True)
+        sender = InstanceSender(application, self.target, DocumentReader(self._source, earlier.instances), models)
+        sender.send(left, report, partial(self._show, "Checking instances"))
+        if sender.file_count:
+            self._check_limits(report, document_count=sender.file_count, document_megabytes=sender.file_bytes / 2**20)
+        return report
+
+    def stage(self, selection: Selection, leave: Iterable[str] = ()) -> Report:
+        """Suspend the source, and make suspended copies."""
+        self.require_phase(None, "open")
+        report = Report()
+        application, earlier = self._begin(selection, report)
+        self._copy(application, earlier, leave, report, "Staging instances")
+        return report
+
+    def commit(self, leave: Iterable[str] = ()) -> Report:
+        """Compare the copies with the source, and let them run."""
+        self.require_phase("open", "committed")
+        report = Report()
+        application, earlier = self._continue()
+        timers = []
+        if self.target.phase == "open":
+            self._copy(application, earlier, leave, report, "Verifying instances")
+            if report.is_clean:
+                timers = Models(application, earlier).list_start_timers(report)
+                self._check_still(application, report)
+            if not report.is_clean:
+                return report
+        elif leave and not {*self.target.list_ids("returning"), *self.target.list_ids("left")}.issuperset(leave):
+            raise Conflict(_NEXT_STEPS["committed"])
+        self._settle("Releasing instances", "commit_import", staged_count=report.instance_count, start_timers=timers)
+        self._return_trees(application, earlier)
+        return report
+
+    def abort(self) -> None:
+        """Discard the copies, and let the source go on."""
+        self.require_phase("open", "aborted")
+        self._check_address()
+        self._settle("Discarding copies", "abort_import")
+        freeze.activate_all(*self._continue())
+        self._close()
+
+    def withdraw(self, ids: Iterable[str] | None) -> Report:
+        """Give unchanged instances back to the source: these, or else all."""
+        self.require_phase("committed")
+        report = Report()
+        application, earlier = self._continue()
+        self._settle("Releasing instances", "commit_import", staged_count=0)
+        returned = {*self.target.list_ids("returning"), *self.target.list_ids("left")}
+        for some in split_into(_IDS_AT_ONCE, self.target.list_ids("moved") if ids is None else ids):
+            originals = {it: {"id": it} for it in some if it in returned}
+            originals |= {it["id"]: it for it in self._source.find_instances(some)}
+            for missing in sorted(set(some) - originals.keys()):
+                report.refuse({"id": missing}, "The source has no such instance, so nothing could go on there.")
+            for outcome in self.target.change_instances("withdraw", list(originals)):
+                report.add_outcome(originals[outcome["id"]], outcome)
+        self._return_trees(application, earlier)
+        return report
+
+    def finish(self) -> Report:
+        """Delete the originals of the instances that have moved, and end the import."""
+        self.require_phase("committed", "finishing")
+        report = Report()
+        application, earlier = self._continue()
+        self._settle("Releasing instances", "finish_import")
+        self._return_trees(application, earlier)
+        for some in split_into(_IDS_AT_ONCE, self.target.list_ids("moved")):
+            originals = self._source.find_instances(some)
+            active = [it for it in originals if not it["suspended"]]
+            for it in active:
+                report.refuse(it, "Somebody has activated its original. Compare both, and suspend or delete that.")
+            self._source.map(self._delete_original, (it for it in originals if it["suspended"]))
+            report.instance_count += len(some) - len(active)
+            self._show("Deleting originals", report.instance_count, self.target.progress["moved_count"])
+        if report.is_clean:
+            self._close()
+        return report
+
+    def forget(self) -> Report:
+        """End the import without a request to the source, which may be gone."""
+        self.require_phase("committed", "finishing", "aborted")
+        report = Report()
+        if self.target.phase == "aborted":
+            self._settle("Discarding copies", "abort_import")
+            report.warn("Its definitions and instances may still be suspended.", self._source.url)
+        else:
+            self._settle("Releasing instances", "finish_import")
+            for instance_id in self.target.list_ids("returning"):
+                report.warn(f"Activate the instance {instance_id}, which is not in the cluster.", self._source.url)
+        self._close()
+        return report
+
+    def require_phase(self, *phases: str | None) -> None:
+        """Raise `Conflict` with the next step, unless the import is in one of these phases."""
+        if self.target.phase not in phases:
+            raise Conflict(_NEXT_STEPS[self.target.phase], {"code": "wrong_import_phase"})
+
+    def _begin(self, selection: Selection, report: Report) -> tuple[Application, EarlierSuspensions]:
+        if self.target.phase is None:
+            application = Application(self._source, selection)
+            application.check_selection()
+            return application, EarlierSuspensions.read(application, report)
+        application, earlier = self._continue()
+        has_same_keys = set(selection.process_keys) in (set(), set(application.process_keys))
+        if selection.tenant_id not in (None, application.tenant_id) or not has_same_keys:
+            raise Conflict("The open import has another tenant or other processes. Abort it to choose anew.")
+        return application, earlier
+
+    def _check_limits(self, report: Report, **needs: float) -> None:
+        limits = self.target.read("get_engine_limits")
+        for name, needed in needs.items():
+            if needed > (limits[name] or limits["defaults"][name]):
+                report.problems.append(f"For the File variables, raise the cluster's limit {name} above {needed:,.0f}.")
+
+    def _check_address(self) -> None:
+        """A copy of the source's database has the same ids, so only the address tells the two apart."""
+        noted = self.target.progress["source"].get("url")
+        if noted != self._source.url and not self._has_new_address:
+            raise Conflict(f"The import's source is {noted}. If that same engine is here now, add --new-address.")
+
+    def _continue(self) -> tuple[Application, EarlierSuspensions]:
+        self._check_address()
+        noted = self.target.progress["source"]
+        application = Application(self._source, Selection(noted["tenant_id"], tuple(noted["process_keys"])))
+        missing = set(noted["definition_ids"]).difference(application.processes, application.decisions)
+        if len(missing) == len(noted["definition_ids"]):
+            advice = "If they are gone for good, end a committed or aborted import with `finish --keep-source`."
+            raise Conflict(f"This source has none of the import's definitions. {advice}")
+        if missing and self.target.phase == "open":
+            raise Conflict(f"The definition {min(missing)} was deleted in the source. Abort, and import again.")
+        return application, EarlierSuspensions.decode(noted["suspended"])
+
+    def _open(self, application: Application, earlier: EarlierSuspensions) -> None:
+        noted = {
+            "url": self._source.url,
+            "tenant_id": application.tenant_id,
+            "process_keys": application.process_keys,
+            "definition_ids": [*application.processes, *application.decisions],
+            "suspended": earlier.encode(),
+        }
+        self.target.import_id = str(uuid4())
+        self.target.advance("open_import", source=noted)
+
+    def _check_roots(self, application: Application, ids: Iterable[str]) -> list[str]:
+        wanted = list(dict.fromkeys(ids))
+        for some in split_into(_IDS_AT_ONCE, wanted):
+            rows = self._source.find_instances(some, rootProcessInstances=True)
+            if missing := set(some) - {it["id"] for it in rows if it["definitionId"] in application.processes}:
+                raise InvalidRequest(f"--leave {min(missing)} names no running top-level instance of these processes.")
+        return wanted
+
+    def _copy(
+        self, application: Application, earlier: EarlierSuspensions, leave: Iterable[str], report: Report, step: str
+    ) -> None:
+        """Make the cluster's copies equal to the source. The source is frozen only if all models can move."""
+        target = self.target
+        to_leave = self._check_roots(application, leave)
+        models = Models(application, earlier)
+        models.send(target, report, partial(self._show, "Checking deployments"), is_dry_run=True)
+        if report.problems:
+            return
+        if target.phase is None:
+            self._open(application, earlier)
+        self._show("Suspending the source", 0, 0)
+        freeze.freeze(application)
+        deployed = Report()
+        models.send(target, deployed, partial(self._show, "Importing deployments"), is_dry_run=False)
+        report.problems += deployed.problems
+        report.changed_count += deployed.changed_count
+        self._change("leave", to_leave, report)
+        sender = InstanceSender(application, target, DocumentReader(self._source, earlier.instances), None)
+        sender.send(set(target.list_ids("returning")), report, partial(self._show, step))
+        target.progress = target.read("get_import")
+        if target.progress["staged_count"] != report.instance_count:
+            for some in split_into(_IDS_AT_ONCE, target.list_ids("staged")):
+                deleted = set(some) - {it["id"] for it in self._source.find_instances(some)}
+                report.changed_count += len(deleted)
+                self._change("forget", deleted, report)
+            target.progress = target.read("get_import")
+
+    def _change(self, action: str, ids: Iterable[str], report: Report) -> None:
+        for some in split_into(_IDS_AT_ONCE, ids):
+            for outcome in self.target.change_instances(action, some):
+                if outcome["refusal"]:
+                    report.refuse(outcome, outcome["refusal"])
+
+    def _check_still(self, application: Application, report: Report) -> None:
+        """A suspension does not keep clients from changing variables, deleting instances or deploying."""
+        now, _ = self._continue()
+        is_same = (now.processes.keys(), now.decisions) == (application.processes.keys(), application.decisions)
+        left = sum(len(self._source.find_instances(it)) for it in split_into(500, self.target.list_ids("returning")))
+        is_complete = now.count_roots() == report.instance_count + left
+        if report.changed_count or not is_same or not is_complete or freeze.list_active(now):
+            report.problems.append(
+                "The copies differed from the source, and were staged again. "
+                "Make sure that nothing uses either engine, and repeat the commit."
+            )
+
+    def _settle(self, step: str, operation: str, **members: Any) -> None:
+        total = self.target.progress["staged_count"]
+        while True:
+            self.target.advance(operation, **members)
+            if total:
+                self._show(step, total - self.target.progress["staged_count"], total)
+            if not self.target.progress["staged_count"]:
+                return
+
+    def _return_trees(self, application: Application, earlier: EarlierSuspensions) -> None:
+        for number, some in enumerate(split_into(_IDS_AT_ONCE, self.target.list_ids("returning"))):
+            if not number:
+                freeze.restore_job_definitions(application, earlier)
+            freeze.activate_trees(application, some, earlier)
+            self.target.change_instances("confirm_return", some)
+        self.target.progress = self.target.read("get_import")
+
+    def _delete_original(self, instance: Json) -> None:
+        path = join_path("process-instance", instance["id"])
+        self._source.send("DELETE", path, skipCustomListeners=True, skipIoMappings=True, failIfNotExists=False)
+
+    def _close(self) -> None:
+        while self.target.phase is not None:
+            self.target.advance("close_import")

@@ -1,0 +1,192 @@
+"""Sends the source's deployments to the cluster, the oldest first.
+
+All versions go, since applications start old ones by their ids, and version tags choose them.
+"""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections import defaultdict
+from collections.abc import Callable
+from datetime import datetime
+from graphlib import TopologicalSorter
+from heapq import heappop, heappush
+from itertools import pairwise
+
+from flowplane_client.errors import InvalidRequest
+from flowplane_client.imports.application import Application
+from flowplane_client.imports.freeze import EarlierSuspensions
+from flowplane_client.imports.report import Report
+from flowplane_client.imports.source import Json, join_path
+from flowplane_client.imports.target import MAX_CONTENT_BYTES, Target
+
+
+class Models:
+    """The application's deployments.
+
+    Attributes:
+        refused: the ids of the definitions whose files the cluster does not take.
+    """
+
+    def __init__(self, application: Application, earlier: EarlierSuspensions) -> None:
+        self.refused: set[str] = set()
+        self._application = application
+        self._source = application.source
+        self._earlier = earlier
+        self._deployments = {
+            it["id"]: it for it in self._source.list_rows("deployment") if application.is_of_tenant(it)
+        }
+        self._by_file: defaultdict[tuple[str, str], list[Json]] = defaultdict(list)
+        # The rows of each process and decision, by names such as `process:order`.
+        self._versions: defaultdict[str, list[Json]] = defaultdict(list)
+        for kind, rows in (("process", application.processes), ("decision", application.decisions)):
+            for row in sorted(rows.values(), key=lambda it: it["version"]):
+                if row["deploymentId"] not in self._deployments:
+                    raise InvalidRequest(f"The source hides the deployment of {row['id']}. Use an administrator.")
+                self._by_file[row["deploymentId"], row["resource"]].append(_describe_definition(kind, row))
+                self._versions[f"{kind}:{row['key']}"].append(row)
+        self._others = {(it["deploymentId"], it["resource"]) for it in application.other_processes.values()}
+
+    def send(self, target: Target, report: Report, show: Callable[[int, int], None], *, is_dry_run: bool) -> None:
+        """Import or check the deployments that the cluster lacks."""
+        done = set(target.progress["deployment_ids"])
+        missing = [it for it in self._sort_deployments() if it not in done]
+        timers = self.list_start_timers(report)
+        refusals: dict[str, str] = {}
+        calls: set[str] = set()
+        event_names: set[str] = set()
+        for number, deployment_id in enumerate(missing, 1):
+            body = self._read_deployment(deployment_id, report) | {"start_timers": timers}
+            for file in target.send("import_deployment", body, is_dry_run=is_dry_run)["items"]:
+                if file["refusal"]:
+                    refusals |= {it["id"]: file["refusal"] for it in self._by_file[deployment_id, file["name"]]}
+                for message in file["warnings"]:
+                    report.warn(message, file["name"])
+                calls.update(file["calls"])
+                event_names.update(file["event_names"])
+            report.changed_count += not is_dry_run
+            show(number, len(missing))
+        self.refused.update(refusals)
+        report.version_count = sum(map(len, self._versions.values())) - len(refusals)
+        self._report_refusals(refusals, calls, report)
+        if is_dry_run:
+            self._warn_of_shared_events(event_names, report)
+            for key in sorted(self._application.list_outside_callers()):
+                report.problems.append(f"Instances of “{key}” have called an imported process. Add --process {key}.")
+
+    def read_process(self, definition_id: str) -> Json | None:
+        """Return a process's file for a dry run of its instances, unless it is not imported."""
+        row = self._application.processes.get(definition_id)
+        if row is None or definition_id in self.refused:
+            return None
+        resources = self._source.read(join_path("deployment", row["deploymentId"], "resources"))
+        resource = next(it for it in resources if it["name"] == row["resource"])
+        return self._read_file(resource) | {"definitions": [_describe_definition("process", row)]}
+
+    def list_start_timers(self, report: Report) -> list[Json]:
+        """Return the start timers that have a job. Any other has fired for the last time."""
+        timers = []
+        for event in self._source.list_rows("job-definition", jobType="timer-start-event"):
+            process = self._application.processes.get(event["processDefinitionId"])
+            if process is None or process["id"] in self._earlier.definitions:
+                continue
+            place = {"definition_id": process["id"], "element_id": event["activityId"]}
+            deployed = self._deployments[process["deploymentId"]]["deploymentTime"]
+            for job in self._source.list_rows("job", jobDefinitionId=event["id"]):
+                if job["retries"] and job["dueDate"] and not job["exceptionMessage"]:
+                    timers.append(place | {"due": job["dueDate"], "deployed": deployed})
+                else:
+                    advice = "Let it run, or delete it."
+                    report.problems.append(f"The job {job['id']} has yet to start {process['id']}. {advice}")
+        return timers
+
+    def _sort_deployments(self) -> list[str]:
+        """The times only break ties, because the clocks of the source's nodes may have differed."""
+        sorter: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(self._deployments, ()))
+        for versions in self._versions.values():
+            for earlier, later in pairwise(versions):
+                sorter.add(later["deploymentId"], earlier["deploymentId"])
+        ready: list[tuple[datetime, str]] = []
+        order = []
+        try:
+            sorter.prepare()
+            while sorter.is_active():
+                for it in sorter.get_ready():
+                    heappush(ready, (datetime.fromisoformat(self._deployments[it]["deploymentTime"]), it))
+                order.append(heappop(ready)[1])
+                sorter.done(order[-1])
+        except ValueError as error:
+            raise InvalidRequest(f"The source's deployments cannot be put in order: {error}.") from None
+        foreign = {it for it, _ in self._others} - {it for (it, _), rows in self._by_file.items() if rows}
+        return [it for it in order if it not in foreign]
+
+    def _read_deployment(self, deployment_id: str, report: Report) -> Json:
+        deployment = self._deployments[deployment_id]
+        resources = self._source.read(join_path("deployment", deployment_id, "resources"))
+        ranked = sorted(resources, key=lambda it: (not self._is_model(it), it["name"]))
+        files = []
+        room = MAX_CONTENT_BYTES
+        for resource in ranked:
+            name = resource["name"]
+            if (deployment_id, name) in self._others and not self._is_model(resource):
+                continue
+            if ".cmmn" in name:
+                report.warn("A cluster runs no CMMN, so its cases stay in the source.", name)
+            file = self._read_file(resource)
+            size = len(file["content_base64"]) * 3 // 4
+            if size <= room:
+                room -= size
+                files.append(file)
+            elif self._is_model(resource):
+                report.problems.append(f"The models of the deployment {deployment_id} have more than 10 MB.")
+            else:
+                report.warn("The file is left out, because its deployment has more than 10 MB.", name)
+        names = {
+            "name": deployment["name"],
+            "source": deployment["source"],
+            "tenant_id": deployment["tenantId"] or None,
+        }
+        return {"id": deployment_id, **names, "files": files}
+
+    def _is_model(self, resource: Json) -> bool:
+        return bool(self._by_file[resource["deploymentId"], resource["name"]]) or resource["name"].endswith(".form")
+
+    def _read_file(self, resource: Json) -> Json:
+        path = join_path("deployment", resource["deploymentId"], "resources", resource["id"], "data")
+        return {
+            "name": resource["name"],
+            "content_base64": b64encode(self._source.send("GET", path).content).decode(),
+            "definitions": self._by_file[resource["deploymentId"], resource["name"]],
+        }
+
+    def _report_refusals(self, refusals: dict[str, str], calls: set[str], report: Report) -> None:
+        application = self._application
+        for name, versions in self._versions.items():
+            is_needed = name.startswith("process:") or name in calls or not application.process_keys
+            for row in versions:
+                if row["id"] not in refusals:
+                    continue
+                if row is versions[-1] and is_needed:
+                    report.problems.append(f"{row['resource']} ({row['id']}): {refusals[row['id']]}")
+                else:
+                    report.warn(f"This version is left out. {refusals[row['id']]}", row["id"])
+        for key in sorted({it["key"] for it in application.other_processes.values() if application.is_of_tenant(it)}):
+            if f"process:{key}" in calls:
+                report.problems.append(f"An imported process calls “{key}”. Add --process {key}.")
+
+    def _warn_of_shared_events(self, names: set[str], report: Report) -> None:
+        latest = {
+            (it["tenantId"], it["key"]): it
+            for it in sorted(self._application.other_processes.values(), key=lambda it: it["version"])
+        }
+        for other in latest.values() if names else ():
+            xml = self._source.read(join_path("process-definition", other["id"], "xml"))["bpmn20Xml"]
+            for name in sorted(it for it in names if f'name="{it}"' in xml):
+                message = (
+                    f"It stays in the source, and may use “{name}” too. No message or signal reaches both engines."
+                )
+                report.warn(message, other["id"])
+
+
+def _describe_definition(kind: str, row: Json) -> Json:
+    return {"id": row["id"], "kind": kind, "key": row["key"], "version": row["version"]}

@@ -1,0 +1,54 @@
+"""What a command of an import has found."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from flowplane_client.imports.source import Json
+
+_MAX_EXAMPLES = 3
+
+
+@dataclass
+class Report:
+    """Each refusal is named. Equal warnings are counted, since thousands of instances may have the same one.
+
+    Attributes:
+        problems: what stops the whole import.
+        instance_count: the top-level instances for which the command has succeeded.
+        changed_count: the instances and deployments that the cluster did not have in this form.
+    """
+
+    problems: list[str] = field(default_factory=list)
+    refused: list[Json] = field(default_factory=list)
+    warnings: dict[str, Json] = field(default_factory=dict)
+    version_count: int = 0
+    instance_count: int = 0
+    changed_count: int = 0
+
+    @property
+    def is_clean(self) -> bool:
+        """Whether the import can go on."""
+        return not self.problems and not self.refused
+
+    def warn(self, message: str, subject: str) -> None:
+        """Note a warning about an instance, a definition or a file."""
+        warning = self.warnings.setdefault(message, {"message": message, "count": 0, "examples": []})
+        if subject not in warning["examples"]:
+            warning["count"] += 1
+            warning["examples"] = [*warning["examples"], subject][:_MAX_EXAMPLES]
+
+    def refuse(self, instance: Json, reason: str) -> None:
+        """Note an instance by its row in the source, of which only the id is required."""
+        names = {"definition_id": instance.get("definitionId"), "business_key": instance.get("businessKey")}
+        self.refused.append({"id": instance["id"], **names, "reason": reason})
+
+    def add_outcome(self, instance: Json, outcome: Json) -> None:
+        """Note the cluster's answer about an instance."""
+        if outcome["refusal"]:
+            self.refuse(instance, outcome["refusal"])
+            return
+        self.instance_count += 1
+        self.changed_count += outcome["is_changed"]
+        for message in outcome["warnings"]:
+            self.warn(message, instance["id"])

@@ -1,0 +1,138 @@
+"""HTTP to the REST API of a Camunda 7. Every request of an import can be repeated."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from itertools import count, islice
+from typing import Any, TypeVar
+from urllib.parse import quote, urlsplit
+
+import requests
+
+from flowplane_client import errors
+from flowplane_client.environment import read_variable
+
+Json = dict[str, Any]
+_T = TypeVar("_T")
+_R = TypeVar("_R")
+
+PAGE_ROWS = 1000
+_ATTEMPTS = 3
+_PARALLEL_REQUESTS = 4
+_READ_SECONDS = 120
+# The source suspends all instances of a definition in one transaction.
+_CHANGE_SECONDS = 1800
+_SIGN_IN = "Set FLOWPLANE_SOURCE_USER and FLOWPLANE_SOURCE_PASSWORD, or FLOWPLANE_SOURCE_TOKEN, for an administrator."
+
+
+def split_into(size: int, items: Iterable[_T]) -> Iterator[list[_T]]:
+    """Yield lists of at most this many items."""
+    remaining = iter(items)
+    while some := list(islice(remaining, size)):
+        yield some
+
+
+def join_path(*segments: str) -> str:
+    """Return a path whose segments may have any character."""
+    return "/".join(quote(segment, safe=":") for segment in segments)
+
+
+class Source:
+    """One engine. Its credentials come from the environment, and go to no other address."""
+
+    def __init__(self, url: str) -> None:
+        self.url = _clean_url(url)
+        self._pool = ThreadPoolExecutor(_PARALLEL_REQUESTS)
+        self._session = session = requests.Session()
+        # Reading the environment for each request would double its cost.
+        settings = session.merge_environment_settings(self.url, {}, None, None, None)
+        session.trust_env = False
+        session.proxies = dict(settings["proxies"])
+        session.verify = read_variable("FLOWPLANE_SOURCE_CA_BUNDLE") or settings["verify"]
+        if token := read_variable("FLOWPLANE_SOURCE_TOKEN"):
+            if not token.isascii() or not token.isprintable():
+                raise errors.InvalidRequest("FLOWPLANE_SOURCE_TOKEN has a special character. Copy it again.")
+            session.headers["Authorization"] = f"Bearer {token}"
+        elif user := read_variable("FLOWPLANE_SOURCE_USER"):
+            password = read_variable("FLOWPLANE_SOURCE_PASSWORD")
+            session.auth = requests.auth.HTTPBasicAuth(user.encode(), password.encode())
+
+    def close(self) -> None:
+        """Drop the requests that have not begun, and wait for the others."""
+        self._pool.shutdown(cancel_futures=True)
+        self._session.close()
+
+    def map(self, work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
+        """Work on a few items at a time, since most of an import is waiting for the source."""
+        return list(self._pool.map(work, items))
+
+    def read(self, path: str, body: Json | None = None, **query: Any) -> Any:
+        """Return the JSON of a GET, or of a POST with a filter as its body."""
+        try:
+            return self.send("GET" if body is None else "POST", path, body, **query).json()
+        except ValueError:
+            raise errors.InvalidRequest(f"{self.url} answers without JSON. Check the source's address.") from None
+
+    def list_rows(self, path: str, body: Json | None = None, **query: Any) -> Iterator[Json]:
+        """Yield a list's rows. Camunda 7 sorts them by their ids."""
+        for first in count(0, PAGE_ROWS):
+            page = self.read(path, body, **query, firstResult=first, maxResults=PAGE_ROWS)
+            if not isinstance(page, list):
+                raise errors.InvalidRequest(f"{self.url}/{path} is no list. Check the source's address.")
+            yield from page
+            if len(page) < PAGE_ROWS:
+                return
+
+    def find_instances(self, ids: list[str], **conditions: Any) -> list[Json]:
+        """Return those of some process instances that run. An empty filter would match all."""
+        return list(self.list_rows("process-instance", {"processInstanceIds": ids, **conditions})) if ids else []
+
+    def send(self, method: str, path: str, body: Json | None = None, **query: Any) -> requests.Response:
+        """Return a successful response."""
+        parameters = {name: str(value).lower() if isinstance(value, bool) else value for name, value in query.items()}
+        timeout = 10, _CHANGE_SECONDS if method in ("PUT", "DELETE") else _READ_SECONDS
+        error: errors.FlowplaneError
+        for attempt in range(_ATTEMPTS):
+            time.sleep(attempt)
+            try:
+                response = self._session.request(
+                    method, f"{self.url}/{path}", json=body, params=parameters, timeout=timeout, allow_redirects=False
+                )
+            except requests.exceptions.SSLError as failure:
+                advice = "For a private authority, set FLOWPLANE_SOURCE_CA_BUNDLE."
+                error = errors.Unavailable(f"TLS to the source failed: {failure}. {advice}")
+            except requests.RequestException as failure:
+                error = errors.Unavailable(f"The source {self.url} does not answer ({type(failure).__name__}).")
+            else:
+                if response.status_code < 300:
+                    return response
+                error = _describe_refusal(response, f"{method} {self.url}/{path}")
+                # A change that has met a running job gets 500.
+                if response.status_code < 500 and response.status_code != 429:
+                    break
+        raise error
+
+
+def _clean_url(text: str) -> str:
+    try:
+        parts = urlsplit(text.strip())
+        is_valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and not parts.query
+    except ValueError:
+        is_valid = False
+    if not is_valid:
+        raise errors.InvalidRequest("The source's address must look like http://camunda.example.com:8080/engine-rest.")
+    if "@" in parts.netloc:
+        raise errors.InvalidRequest(f"The cluster stores the source's address, so it can have no password. {_SIGN_IN}")
+    return f"{parts.scheme}://{parts.netloc.lower()}{parts.path.rstrip('/') or '/engine-rest'}"
+
+
+def _describe_refusal(response: requests.Response, request: str) -> errors.FlowplaneError:
+    try:
+        detail = str(response.json()["message"])[:1000]
+    except (ValueError, TypeError, KeyError):
+        detail = ""
+    advice = _SIGN_IN if response.status_code in (401, 403) else ""
+    message = " ".join(filter(None, [f"The source answers {request} with {response.status_code}.", detail, advice]))
+    return errors.BY_STATUS.get(response.status_code, errors.FlowplaneError)(message, {"code": "source_refused"})

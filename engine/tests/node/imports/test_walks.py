@@ -1,0 +1,61 @@
+"""A generated walk that is imported halfway goes on as it does on Camunda 7.24.0."""
+
+from contextlib import closing, suppress
+from functools import cache
+from itertools import islice
+
+import pytest
+from tests.node.camunda7.generator import Generator
+from tests.node.camunda7.walking import OracleCrashed, walk
+from tests.node.camunda7.wide_generator import WideGenerator
+from tests.seeds import sample
+
+pytestmark = pytest.mark.servers
+
+
+class Application:
+    """A client whose address can change. It keeps the ids and the locks that it has got."""
+
+    def __init__(self, api):
+        self.api = api
+        self._source = api
+
+    def send(self, method, path, **options):
+        """A timer gets a new id, so one that was listed before the import is found by its event."""
+        if self.api is not self._source and path.startswith("job/") and "-" in path:
+            job = self._source.get(path.removesuffix("/execute"))
+            event = self._source.get(f"job-definition/{job['jobDefinitionId']}")["activityId"]
+            path = f"job/{self.api.ids('job', activityId=event).pop()}/execute"
+        return self.api.send(method, path, **options)
+
+    def __getattr__(self, name):
+        return getattr(self.api, name)
+
+
+@cache
+def walk_to_end(theirs, seed, generator):
+    steps = []
+    with suppress(OracleCrashed):
+        steps.extend(walk(theirs, seed, generator))
+    return steps
+
+
+@pytest.mark.parametrize("engines", ["one_node", "two_cells"], indirect=True)
+@pytest.mark.parametrize("seed", sample(range(300), in_ci=range(6)))
+def test_a_walk_that_is_imported_halfway(engines, seed):
+    generator = WideGenerator if seed % 2 else Generator
+    print(*(file.decode() for file in generator(seed).files), sep="\n\n")
+    expected = walk_to_end(engines.theirs, seed, generator)
+    # The last two steps show the instance after its end.
+    before = max((len(expected) - 2) // 2, 0) + 1
+    application = Application(engines.theirs)
+    with closing(walk(application, seed, generator)) as steps:
+        shown = list(islice(steps, before))
+        report = engines.move()
+        application.api = engines.ours
+        shown += islice(steps, len(expected) - before)
+
+    assert report["instance_count"] == 1
+    for (request, ours), (_, theirs) in zip(shown, expected, strict=True):
+        print(request)
+        assert ours == theirs
