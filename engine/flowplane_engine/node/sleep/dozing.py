@@ -166,6 +166,7 @@ class Dozer:
             self._hold(schedule.DOZE_MINUTES)
         if not self._is_watching:
             self._is_watching = True
+            self.parts.view.may_doze = True
             self.parts.view.intercept = self._intercept
             self.parts.view.on_workers = self._note_workers
             node.idling.listeners.append(self._follow_idling)

@@ -46,6 +46,8 @@ _MAX_SEARCHES: Final = 512
 _SENDERS_TOPIC: Final = "senders"
 # A timeout is an OSError.
 _NO_RESPONSE: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
+_VIEW_START_SECONDS: Final = 45.0
+_VIEW_START_POLL_SECONDS: Final = 0.02
 _read_counted = msgspec.msgpack.Decoder(Counted).decode
 
 
@@ -55,6 +57,7 @@ class ViewHost:
     Attributes:
         intercept: sees each client's request first, and may answer it.
         on_workers: is told regularly which workers have asked for jobs.
+        may_doze: the view may have been stopped for lack of work.
         open_calls: how many requests wait for this node's own view.
     """
 
@@ -65,6 +68,7 @@ class ViewHost:
         self.intercept: Callable[[ClientRequest], Response | None] = lambda _: None
         self.on_workers: Callable[[list[tuple[str, str]]], None] = lambda _: None
         self.open_calls = 0
+        self.may_doze = False
         self._node = node
         self._keeper = keeper
         self._has_view = has_view
@@ -153,10 +157,21 @@ class ViewHost:
             is_unused &= self._node.layout.cells == 1 or not first.state.catalogue.deleted
             if is_unused or not self._has_view or self._keeper.look_around().has_earlier_view:
                 return InboundResponse(HTTPStatus.NOT_FOUND, detail=NO_WEBHOOK)
+            if self.may_doze:
+                await self._wait_for_own_view()
             return msgspec.msgpack.decode(await self._ask_active(request), type=InboundResponse)
         except _NO_RESPONSE:
             detail = "The cluster has not confirmed this request, which may have taken effect."
             return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail)
+
+    async def _wait_for_own_view(self) -> None:
+        """Give a view that starts after a doze or a sleep extra time, because a webhook's sender may never retry."""
+        child = self._keeper.child
+        deadline = time.monotonic() + _VIEW_START_SECONDS
+        self._node.idling.note_work()
+        self._keeper.wake()
+        while not (child.is_running and child.stored != messages.Stored()) and time.monotonic() < deadline:
+            await asyncio.sleep(_VIEW_START_POLL_SECONDS)
 
     async def read_sender_keys(self) -> KeyDigests | None:
         """Return the digests of the sender keys, or None if no view can tell.

@@ -6,11 +6,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
+import httpx
 import pytest
 from tests.languages.bpmn.build import catch, end, process, service_task, start, timer, user_task
 from tests.node.backup.conftest import prefix, store  # noqa: F401
+from tests.node.backup.store import with_limit
 from tests.node.process import ONE_TASK
 from tests.node.sleep.sleepers import SleepyNode
+from tests.view.connectors.parts import webhook
 
 pytestmark = pytest.mark.faults
 
@@ -140,3 +143,15 @@ def test_a_node_sleeps_only_when_its_log_is_archived(tmp_path, prefix):  # noqa:
 
         assert node.status()["unarchived_records"] == 0
         node.put_to_sleep()
+
+
+def test_a_webhook_waits_for_a_view_that_starts_slowly(tmp_path):
+    program = with_limit("flowplane_engine.node.view_host.view_keeper", "_ANSWER_FIRST_SECONDS", 10.5)
+    with SleepyNode(tmp_path, "--view", "yes", program=program) as node, node.client() as client:
+        client.deploy(process(start("start", extensions=webhook("orders")), end()))
+        node.allow_dozing()
+        node.wait_for_doze()
+
+        response = httpx.post(f"http://127.0.0.1:{node.port}/inbound/orders", json={}, timeout=90)
+
+        assert (response.status_code, node.instances_started()) == (200, 1)
