@@ -120,8 +120,9 @@ def _find_newest(row: Cluster, *, is_second_site: bool) -> RecoverySource | None
     if point is None:
         return None
     # The second site may lack the last restore points.
-    archived_until = None if is_second_site else _find_archived_until(row, LogArchive(bucket, row.pk))
-    return RecoverySource(max(_extend_by_sleep(row, point.at), archived_until or point.at), point, is_second_site)
+    if not is_second_site:
+        point = _extend_last_point(row, LogArchive(bucket, row.pk), point)
+    return RecoverySource(_extend_by_sleep(row, point.at), point, is_second_site)
 
 
 def _extend_by_sleep(row: Cluster, at: datetime) -> datetime:
@@ -131,16 +132,19 @@ def _extend_by_sleep(row: Cluster, at: datetime) -> datetime:
     return at
 
 
-def _find_archived_until(row: Cluster, archive: LogArchive) -> datetime | None:
-    """Return when it was last seen asleep with its archive on. A node archives everything before it sleeps."""
+def _extend_last_point(row: Cluster, archive: LogArchive, point: RestorePoint) -> RestorePoint:
+    """Return the point for when it was last seen asleep, because a node archives everything before it sleeps.
+
+    That includes the commands from while the point was written, which a restore to its own time would leave out.
+    """
     until = row.unchanged_until
-    if until is None or not row.archive_days:
-        return None
+    if until is None or until <= point.at or not row.archive_days:
+        return point
     if row.operations.filter(kind=OperationKind.SET_ARCHIVE, created_at__gte=until).exists():
-        return None
+        return point
     with suppress(DamagedManifest):
-        return until if archive.extend_last(until, ends=None) else None
-    return None
+        return archive.extend_last(until, ends=None) or point
+    return point
 
 
 def read_placement(cluster_id: UUID) -> int:

@@ -1,5 +1,6 @@
 """One decision recovers a lost region's clusters, and their old engines never come back."""
 
+import json
 from datetime import timedelta
 
 import pytest
@@ -77,6 +78,17 @@ def test_the_old_engine_is_fenced_before_the_new_one_starts(alice, cluster, regi
     services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
     assert earlier_audiences(cluster) == ()
     assert [client.get("/placement", {"cluster": it}).json()["placement"] for it in (cluster.pk, "x")] == [2, 0]
+
+
+def test_a_sleeper_is_restored_to_when_it_was_last_seen_asleep(cluster, region, other, archived_at):
+    seen_at = database_now().replace(microsecond=0) + timedelta(seconds=1)
+    Cluster.objects.update(unchanged_since=seen_at, unchanged_until=seen_at)
+
+    run_until(declare(region))
+
+    source = reloaded(cluster).data_source
+    manifest = json.loads(other.store.objects[f"{cluster.pk}/1/{source.number}/manifest.json"])
+    assert (source.as_of, manifest["until"]) == (seen_at, 1000 * seen_at.timestamp())
 
 
 def test_a_region_that_returns_stops_the_old_engine_and_keeps_its_data_for_a_week(cluster, region, archived_at):

@@ -207,8 +207,11 @@ class Archiver:
             await asyncio.sleep(left / 1000)
         return min(due, read_wall_ms())
 
+    def _list_positions(self) -> list[int]:
+        return [replica.log.last_position for replica in self._node.replicas.values()]
+
     def _count(self, time: int) -> None:
-        positions = [replica.log.last_position for replica in self._node.replicas.values()]
+        positions = self._list_positions()
         if positions != self._counted_positions:
             self._counted_positions = positions
             self._cell.count(time)
@@ -217,6 +220,7 @@ class Archiver:
         began = monotonic()
         partitions = self._node.growth.recorded
         self._count(time)
+        positions = self._list_positions()
         is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
         is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
         is_due = is_due or bool(self._growth and self._growth.is_needed)
@@ -230,7 +234,8 @@ class Archiver:
         if is_due and not self._node.is_held:
             self._failure = await run_transfer("archive", self._writer.write_point(time))
             if self._failure is None:
-                self._archived_until = time
+                # A recovery leaves out the records after a point's time, so they need a later point.
+                self._archived_until = time if positions == self._list_positions() else -math.inf
                 self._durations_ms.append(1000 * (monotonic() - began))
             if self._growth:
                 self._growth.note_attempt(partitions, monotonic() - began, is_written=self._failure is None)

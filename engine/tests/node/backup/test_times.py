@@ -177,6 +177,18 @@ def test_an_idle_node_extends_its_archive_now_and_then_without_a_segment(tmp_pat
     assert len(prefix.segments()) == 1
 
 
+def test_a_command_from_while_a_restore_point_is_written_gets_a_later_one(tmp_path, prefix):
+    slow_and_rare = (
+        "import flowplane_engine.node.backup.archiving as it; it._SETTLE_SECONDS = 3; it.IDLE_INTERVALS = 9999\n"
+        "from flowplane_engine.__main__ import main; main()"
+    )
+    with NodeProcess(tmp_path / "data", *prefix.options, *OFTEN, program=("-c", slow_and_rare)) as node:
+        node.deploy()
+        moment = note_time()
+
+        node.wait_until(lambda: find_point(prefix, moment))
+
+
 def test_a_restore_point_that_has_waited_for_a_new_chain_does_not_hide_the_time_before(archiving, prefix, store):
     node = archiving
     node.wait_until(lambda: not node.status()["unarchived_records"])
