@@ -30,7 +30,7 @@ logger = logging.getLogger(__name__)
 CLOSED_SECONDS: Final = 60.0
 # The control plane has just tried the client port itself.
 _LEAVING_SECONDS: Final = 0.3
-_POLL_SECONDS: Final = 0.01
+_POLL_SECONDS: Final = 0.002
 _MAX_NAMED_WORKERS: Final = 10
 # The reason would tell the control plane about workflows.
 _NEEDED: Final = json_response({"error": "needed"}, HTTPStatus.CONFLICT)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.storage.log.client import LogAccess, LogClient, RequestFailed
 from flowplane_engine.storage.log.errors import LogDamaged, LogUnavailable
@@ -14,6 +14,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from flowplane_engine.storage.log.server import PrivateLogServer
+
+# Deleting files blocks the loop, and the client that has ended a doze still waits for its answer.
+_ANSWER_FIRST_SECONDS: Final = 0.1
 
 
 class PrivateLogs:
@@ -55,6 +58,7 @@ class PrivateLogs:
         """Confirm that the states could be read. Until then, `close` restores the safety copy."""
         self._is_intact = True
         self._server.safety_copy.discard()
+        self._server.safety_copy.delete_discarded()
 
     async def close(self) -> None:
         """Disconnect and stop the server. Restore the safety copy unless the logs were confirmed intact."""
@@ -93,7 +97,9 @@ class PrivateLogs:
                     raise
                 self._client, self.access = client, LogAccess(address, self._server.password)
                 if self._is_intact:
-                    self.confirm_intact()
+                    copy = self._server.safety_copy
+                    copy.discard()
+                    asyncio.get_running_loop().call_later(_ANSWER_FIRST_SECONDS, copy.delete_discarded)
             return self._client
 
     async def reset(self, *, is_hopeless: bool = False) -> None:

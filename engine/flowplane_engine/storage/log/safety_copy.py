@@ -77,8 +77,12 @@ class SafetyCopy:
             rename_durably(self._copy, self._folder)
 
     def discard(self) -> None:
-        """Delete the copy once the log is verified. The log may grow from then on."""
+        """Give up the copy once the log is verified. The log may grow from then on."""
         if self._copy.exists():
             # Atomically and durably: a partial or outdated copy must never be restored.
             rename_durably(self._copy, self._unfinished)
+
+    def delete_discarded(self) -> None:
+        """Free the space of a discarded copy."""
+        if not self._is_prepared:
             self._delete_unfinished()
