@@ -189,7 +189,8 @@ def next_action(desired: DesiredCluster, observed: ObservedCluster, health: Heal
 
 def is_settled(desired: DesiredCluster, observed: ObservedCluster, health: Health) -> bool:
     """Return whether the open change is complete on the nodes that are left, although the planner tends the others."""
-    if observed.frozen_for or observed.data is not TaskState.DONE:
+    # A waking node counts as healthy, but has yet to prove it.
+    if observed.frozen_for or observed.data is not TaskState.DONE or observed.sleep.is_away:
         return False
     return _runs_on_majority(desired, observed, health) and _plan_last_steps(desired, observed, health) is None
 

@@ -178,3 +178,12 @@ def test_a_backup_of_its_sleep_counts_until_it_was_last_seen_asleep(world, judge
     world.run(10)
 
     assert find_recovery_source(world.row, "south").at == (seen_at if change == "none" else taken_at)
+
+
+def test_an_undo_with_nothing_to_do_succeeds_only_after_the_wake(world, judge):
+    judge.send("restore_backup")
+    judge.send("cancel")
+
+    world.run(60, until=lambda: not world.list_open_operations())
+
+    assert world.engine.serves
