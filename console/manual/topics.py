@@ -41,6 +41,7 @@ TOPICS = {
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
     "docs/run/changing-a-cluster.md#maintenance-windows": ("cluster_maintenance", "maintenance"),
     "docs/build/camunda7.md#check-your-models": ("view_deploy_report",),
+    "docs/build/camunda7.md#check-your-calls": ("view_deploy_calls",),
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
     "docs/run/models.md#editing": ("view_editor", "view_draft"),
     "docs/run/models.md#starting-and-stepping-through": (

@@ -30,7 +30,7 @@ from embedded.setup import CHECKOUT
 from embedded.wheels import install_wheels
 
 SOURCE = CHECKOUT / "engine"
-SOURCE_SUFFIXES = (".py", ".json", ".bpmn", ".dmn", ".form")
+SOURCE_SUFFIXES = (".py", ".json", ".txt", ".bpmn", ".dmn", ".form")
 PACKAGES = ("flowplane_engine", "flowplane_shared")
 # With the extra: all releases share its files, and a release cannot be changed once someone wants a comparison.
 LOCKS = [CHECKOUT / "requirements" / name for name in ("engine.txt", "log-server.txt", "conformance.txt")]

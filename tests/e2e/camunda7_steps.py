@@ -5,6 +5,7 @@ from base64 import b64encode
 
 import requests
 
+from embedded.http_client import wait_for
 from tests.camunda7_models import BEAN, EXTERNAL, SUMMARY, check_report, write_process, write_project
 from tests.imports import list_steps
 
@@ -42,10 +43,15 @@ def run_marked_model(customer, cluster_id, variables, text):
     for step, status in ((BEAN, 400), (EXTERNAL, 200)):
         files = {text: (f"{text}.bpmn", write_process(text, step.format(text)))}
         assert text in post("deployment/create", status, files=files, data={"deployment-name": text}).text
+    post("deployment/create", 200, files={text: (f"{text}.html", text)}, data={"deployment-source": text})
+    post(f"user/{text}/unlock", 501, json={text: text})
+    wait_for(lambda: customer.api("GET", f"{view}/unsupported-calls")["items"] or None, seconds=60, what="the call")
+    assert "POST /user/{id}/unlock" in customer.page(f"{view}/unsupported-calls")
     typed = {text: {"type": "Object", "value": json.dumps([text]), "valueInfo": {"objectTypeName": text}}}
     key = post(f"process-definition/key/{text}/start", 200, json={"businessKey": text, "variables": typed}).json()["id"]
     failure = {"workerId": text, "errorMessage": text, "errorDetails": text, "retries": 1, "retryTimeout": 0}
     post(f"{fetch()}/failure", 204, json=failure)
+    typed |= {f"{text}~": {"type": "File", "value": b64encode(text.encode()).decode(), "valueInfo": {"filename": text}}}
     post(f"{fetch()}/complete", 204, json={"workerId": text, "variables": typed})
     # This read also waits for the history, which the pages below show.
     (ended,) = post("history/process-instance", 200, json={"processInstanceBusinessKey": text}).json()

@@ -1,24 +1,18 @@
-"""The page of the routes below /engine-rest: those that are served with their filters, and those that get 501.
-
-`camunda7_operations.txt` has the method and path of each operation in the OpenAPI document of Camunda 7.24.0, which
-Maven has as `org.camunda.bpm:camunda-engine-rest-openapi` (Apache-2.0).
-"""
+"""The page of the routes below /engine-rest: those that are served with their filters, and those that get 501."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
 from functools import partial
-from pathlib import Path
 
 from flowplane_engine.node.camunda7.definitions import API_VERSION
 from flowplane_engine.node.camunda7.service import load_table
+from flowplane_engine.node.camunda7.unsupported import list_operations
 from flowplane_engine.view.queries.camunda7.listing import list_items
 from flowplane_engine.view.routes import ROUTES
 
 from tools.manual.markup import code, table
-
-_OPERATIONS = Path(__file__).with_name("camunda7_operations.txt")
 
 
 def _shape(route: str) -> str:
@@ -35,7 +29,7 @@ def _describe_lists() -> Iterator[tuple[str, str, str]]:
 def describe_routes() -> Iterator[str]:
     """Yield the page."""
     routes = {_shape(route.name): route for route in load_table().routes}
-    operations = _OPERATIONS.read_text().splitlines()
+    operations = list_operations()
     served = []
     left: dict[str, list[str]] = {}
     for operation in operations:
@@ -53,7 +47,8 @@ def describe_routes() -> Iterator[str]:
     yield table(("operation", "a token needs one of these scopes"), served)
     yield "## Filters and orders"
     yield "A list's `/count` and its `POST` take the same filters. Any other filter gets 400."
+    yield "Each list also takes [the filters for tenants](../build/camunda7-rest.md#the-tenant-id)."
     yield table(("list", "filters", "`sortBy`"), _describe_lists())
     yield "## Not served"
-    yield "These operations get 501."
+    yield "These operations get 501. A cluster [lists those that were called](../build/camunda7.md#check-your-calls)."
     yield table(("resource", "operations"), ((name, code(*lacking)) for name, lacking in left.items()))

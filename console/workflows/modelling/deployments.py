@@ -11,7 +11,7 @@ from http import HTTPStatus
 from uuid import UUID
 
 from django.http import HttpRequest, HttpResponse, JsonResponse
-from django.views.decorators.http import require_http_methods, require_POST
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.workflows.diagrams.picture import ElementMark, draw_picture
@@ -83,6 +83,13 @@ def check(page: ViewPage) -> HttpResponse:
         problems += [{"severity": "error", "message": f"In {draft['name']}: {it['message']}"} for it in draft["errors"]]
     problems += [it | {"severity": "warning"} for it in own["warnings"]]
     return JsonResponse({"problems": problems, "drafts": [it["name"] for it in drafts]})
+
+
+@require_GET
+@view_page(Permission.WORKFLOWS_READ)
+def unsupported_calls(page: ViewPage) -> HttpResponse:
+    """List the operations of Camunda 7 that clients have called in vain."""
+    return page.render("models/unsupported_calls", {"calls": page.query("unsupported-calls")["items"]})
 
 
 @require_http_methods(["GET", "POST"])

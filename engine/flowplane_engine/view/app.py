@@ -30,6 +30,7 @@ from flowplane_engine.view.monitors.tables import add_wait_functions
 from flowplane_engine.view.node_client.cells import CellViews, SendToCell
 from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.performance.tracker import PerformanceTracker
+from flowplane_engine.view.queries.camunda7.unsupported import UNSUPPORTED_TABLE
 from flowplane_engine.view.queries.saved_views import SAVED_VIEW_TABLE
 from flowplane_engine.view.queries.scans import Scans
 from flowplane_engine.view.sender_keys.keys import SenderKeys
@@ -146,7 +147,7 @@ class View:
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.task_counters = TaskCounters(database)
-        database.executescript(NOTE_TABLES + SAVED_VIEW_TABLE)
+        database.executescript(NOTE_TABLES + UNSUPPORTED_TABLE + SAVED_VIEW_TABLE)
         self.sharing = SettingsSharing(self)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.all_stalls, self.monitors.list_unevaluated)

@@ -52,6 +52,7 @@ REPLICATED_TABLES: Final = (
     Table("maskings", 100),
     Table("first_attempts", 100),
     Table("task_counters", 4),
+    Table("unsupported_calls", 50),
     Table("saved_views", 50, is_copied=True),
     Table(NOTES, 16, is_copied=True),
     Table("repair_items", 2000),

@@ -59,6 +59,34 @@ def prepare_worker(client, folder, certificate):
     return [sys.executable, FILES / "worker.py", client]
 
 
+def work_off(api, environment, folder, client, topic):
+    command = prepare_worker(client, folder, environment["REQUESTS_CA_BUNDLE"])
+
+    def is_done():
+        assert worker.poll() is None
+        return not api.get("external-task", topicName=topic, withRetriesLeft=True)
+
+    with subprocess.Popen([*command, api.url, CLIENT_ID, CLIENT_SECRET, topic], env=environment) as worker:
+        try:
+            wait_until(is_done)
+        finally:
+            worker.kill()
+
+
+@pytest.mark.parametrize("client", ["javascript", "java"])
+def test_a_worker_downloads_a_file_and_returns_one(api, environment, tmp_path, client):
+    name = new_name()
+    api.deploy(model(name, external(name), REVIEW))
+    path = f"process-instance/{api.start(name, 'file')}/variables"
+    for variable, content in (("scan", b"paid"), ("large", bytes(9_000_000))):
+        form = {"files": {"data": ("a.txt", content)}, "data": {"valueType": "File"}}
+        api.send("POST", f"{path}/{variable}/data", **form).raise_for_status()
+
+    work_off(api, environment, tmp_path, client, name)
+
+    assert api.send("GET", f"{path}/copy/data").content == b"paid"
+
+
 @pytest.mark.parametrize("client", ["camunda", "operaton", "javascript", "java"])
 def test_a_worker_completes_fails_throws_and_returns_each_type(api, environment, tmp_path, client):
     name = new_name()
@@ -66,17 +94,8 @@ def test_a_worker_completes_fails_throws_and_returns_each_type(api, environment,
     completed = api.start(name, "complete", EACH_TYPE)
     failed = api.start(name, "fail")
     thrown = api.start(name, "throw")
-    command = prepare_worker(client, tmp_path, environment["REQUESTS_CA_BUNDLE"])
 
-    def is_done():
-        assert worker.poll() is None
-        return not api.get("external-task", topicName=name, withRetriesLeft=True)
-
-    with subprocess.Popen([*command, api.url, CLIENT_ID, CLIENT_SECRET, name], env=environment) as worker:
-        try:
-            wait_until(is_done)
-        finally:
-            worker.kill()
+    work_off(api, environment, tmp_path, client, name)
 
     variables = api.variables(completed)
     # The Java client adds the type of a list's items.

@@ -96,6 +96,18 @@ def test_a_topic_gets_workers_with_the_clients_of_camunda7(browser, alice, view,
     assert "pyzeebe" in session.get(f"{view}/worker-code?type=charge&dialect=camunda8").text
 
 
+def test_an_unsupported_call_is_shown_without_its_id(api, browser, alice, view, view_engine):
+    assert view_engine.request("GET", "/engine-rest/user/grace/profile").status_code == 501
+
+    (call,) = wait_for(
+        lambda: api(alice).get(f"/api/v1{view}/unsupported-calls").json()["items"] or None, seconds=60, what="the call"
+    )
+
+    assert (call["operation"], call["count"]) == ("GET /user/{id}/profile", 1)
+    assert call["operation"] in browser(alice).get(f"{view}/unsupported-calls").text
+    assert f"{view}/unsupported-calls" in browser(alice).get(f"{view}/migration-report").text
+
+
 def test_an_earlier_release_offers_none_of_this(api, browser, alice, orders, view):
     Cluster.objects.filter(pk=orders.row.pk).update(release="1.7.0")
     assert "has no migration report" in browser(alice).get(f"{view}/migration-report").text

@@ -28,6 +28,7 @@ from flowplane_engine.node.camunda7.files import discard_files
 from flowplane_engine.node.camunda7.former_ids import find_definition_key, find_keys
 from flowplane_engine.node.camunda7.request import Camunda7Request, Cluster
 from flowplane_engine.node.camunda7.tenants import list_tenant_routes
+from flowplane_engine.node.camunda7.unsupported import UnsupportedCalls
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.attachments import TRANSFERS_AT_ONCE
 from flowplane_engine.node.rest.problems import describe_error
@@ -88,6 +89,8 @@ def find_route(method: str, path: str) -> Match[Route[Camunda7Request]]:
         detail = f"This engine has no {method} {CAMUNDA7_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
         if found is None and (methods := load_table().list_methods(path)):
             detail += f" This path takes {', '.join(methods)}."
+        if path.endswith(("/suspended", "/suspended-async")):
+            detail += " PUT /process-instance/suspended takes instances by their definition, their ids or a query."
         raise Refused(detail, RpcStatus.UNIMPLEMENTED)
     return found
 
@@ -99,12 +102,19 @@ class Camunda7Service:
         """`authorize` checks the authorization header; None allows all."""
         self._cluster = cluster
         self._authorize = authorize
+        self._unsupported = UnsupportedCalls(cluster)
         self._transfers = asyncio.Semaphore(TRANSFERS_AT_ONCE)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
         scopes = check_access(head, self._authorize)
-        found = find_route("GET" if head.method == "HEAD" else head.method, Dialect.CAMUNDA7.read_path(head.target))
+        method = "GET" if head.method == "HEAD" else head.method
+        path = Dialect.CAMUNDA7.read_path(head.target)
+        try:
+            found = find_route(method, path)
+        except Refused:
+            self._unsupported.note(method, path)
+            raise
         found.route.check_scopes(scopes)
         found.route.check_cells(self._cluster.node.layout.cells)
         if self._cluster.node.find_common_format() < FLOW_CONTROL_FORMAT:

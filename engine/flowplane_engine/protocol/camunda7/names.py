@@ -14,6 +14,8 @@ UNKNOWN_KEY: Final = -1
 RECEIVERS_PATH: Final = "/message/receivers"
 # Here it asks for the top-level instances that use some versions.
 ROOTS_PATH: Final = "/process-definition/roots"
+# Here it reports the requests that have got 501.
+UNSUPPORTED_PATH: Final = "/unsupported-calls"
 # The id is any key of the cell that is asked.
 CANDIDATES_PATH: Final = "/external-task/candidates/{id}"
 FORMER_IDS_PATH: Final = "/former-ids/{id}"

@@ -7,6 +7,7 @@ behind, nothing is deleted.
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Final
@@ -52,7 +53,7 @@ cell_route = make_cell_router()
 async def sweep_files(view: ReadSide) -> None:
     """Run in the first cell's active view."""
     while True:
-        with suppress(Refused, TimeoutError):
+        with suppress(Refused, TimeoutError, sqlite3.OperationalError):
             await delete_unused_files(view)
         for _ in range(_PAUSES_WITH_ROOM):
             await asyncio.sleep(_PAUSE_SECONDS)

@@ -2,6 +2,7 @@
 
 import httpx
 import pytest
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from tests.node.backup.moves import launched, seal, unseal, wait_until_sealed
 from tests.node.backup.store import back_up
 from tests.node.camunda7.client import EACH_TYPE, Api, external, model, typed
@@ -12,6 +13,8 @@ pytestmark = pytest.mark.faults
 
 def test_types_and_locks_survive_a_restore_and_a_move(node, prefix, tmp_path):
     with Api(node.port) as api:
+        # The fixture has deployed a model with the first key, and without a tenant id.
+        api.send("DELETE", f"deployment/{(1 << PARTITION_SHIFT) + 1}").raise_for_status()
         deployment = api.deploy_files({"a.bpmn": model("order", external("pay")), "a.png": b"image"}, tenant_id="north")
         variables = EACH_TYPE | {"scan": typed("File", "aGk=", filename="a.txt")}
         instance = api.post("process-definition/key/order/tenant-id/north/start", variables=variables)["id"]

@@ -7,15 +7,17 @@ import sys
 from functools import partial
 
 from flowplane_engine.node.camunda7.service import load_table
+from flowplane_engine.node.camunda7.unsupported import list_operations
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.view.queries.camunda7.listing import list_items
 from flowplane_engine.view.routes import REST_ROUTES
 from tests.languages.bpmn import build
 from tests.node.camunda7.client import AS_JSON, EACH_TYPE, assert_refused, external, model, step, typed, values
+from tests.node.cluster.client import wait_until
 from tests.node.gateway.tokens import AUDIENCE
 from tests.node.process import ROOT
 
-OPERATIONS = (ROOT.parent / "tools/manual/camunda7_operations.txt").read_text().splitlines()
+OPERATIONS = list_operations()
 CLIENT_ID = "fpc_" + "a" * 20
 
 
@@ -43,6 +45,18 @@ def test_each_operation_of_camunda7_is_served_or_gets_501(ours):
             assert response.status_code < 500, (operation, response.text)
         else:
             assert_refused(response, 501, "Camunda 7 routes")
+
+
+def test_unsupported_calls_are_counted_without_a_clients_texts(ours, name):
+    def count():
+        items = ours.get(ours.url.replace("engine-rest", "view/v1/unsupported-calls"))["items"]
+        return {it["operation"]: it["count"] for it in items}
+
+    for path in (f"user/{name}/profile?a={name}", "user/ada/profile", "group/count", name):
+        assert ours.send("GET", path).status_code == 501
+
+    wait_until(lambda: count().get("GET /user/{id}/profile", 0) >= 2 and {None, "GET /group/count"} <= count().keys())
+    assert count().keys() <= {None, *OPERATIONS}
 
 
 def test_each_route_needs_a_token_and_its_scope(ours, issuer):

@@ -14,11 +14,13 @@ from flowplane_engine.view.queries.camunda7 import (
     past_tasks,
     subscriptions,
     tasks,
+    unsupported,
     variables,
 )
 
 ROUTERS: Final = (
     definitions.route,
+    unsupported.route,
     instances.route,
     variables.route,
     external_tasks.route,

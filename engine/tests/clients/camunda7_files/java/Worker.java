@@ -1,3 +1,4 @@
+import java.io.InputStream;
 import java.util.Date;
 import java.util.HashMap;
 import java.util.Map;
@@ -5,6 +6,7 @@ import org.camunda.bpm.client.ExternalTaskClient;
 import org.camunda.bpm.client.interceptor.auth.BasicAuthProvider;
 import org.camunda.bpm.client.task.ExternalTask;
 import org.camunda.bpm.client.task.ExternalTaskService;
+import org.camunda.bpm.engine.variable.Variables;
 
 /** A worker with Camunda 7's Java client. Arguments: URL, user, password and topic. */
 public class Worker {
@@ -25,6 +27,9 @@ public class Worker {
       service.handleFailure(task, "No stock", "line 1", retries, 1);
     } else if (task.getBusinessKey().equals("throw")) {
       service.handleBpmnError(task, "NO", "Too late", Map.of("why", "late"));
+    } else if (task.getBusinessKey().equals("file")) {
+      InputStream content = task.getVariable("scan");
+      service.complete(task, Map.of("copy", Variables.fileValue("copy.txt").file(content).create()));
     } else {
       service.unlock(task);
       service.lock(task, 600_000);

@@ -12,6 +12,8 @@ client.subscribe(topic, async ({ task, taskService }) => {
     await taskService.handleFailure(task, { errorMessage: "No stock", errorDetails: "line 1", retries });
   } else if (task.businessKey === "throw") {
     await taskService.handleBpmnError(task, "NO", "Too late", new Variables().set("why", "late"));
+  } else if (task.businessKey === "file") {
+    await taskService.complete(task, new Variables().set("copy", await task.variables.get("scan").load()));
   } else {
     await taskService.lock(task, 600000);
     await taskService.extendLock(task, 600000);
