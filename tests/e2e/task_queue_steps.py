@@ -5,6 +5,8 @@ from playwright.sync_api import expect
 from tests.task_forms import write_form, write_model
 
 DAY = {"type": "datetime", "subtype": "date", "key": "day", "dateLabel": "Day"}
+_DUE = {"type": "datetime", "subtype": "datetime", "key": "due", "dateLabel": "Due on", "timeLabel": "Due at"}
+_DUE |= {"timeInterval": 15, "use24h": True, "timeSerializingFormat": "no_timezone", "validate": {"required": True}}
 _IS_READABLE = """(day) => {
   const { color, backgroundColor } = getComputedStyle(day);
   const mark = document.querySelector(".fjs-powered-by").getBoundingClientRect();
@@ -50,6 +52,7 @@ def leave_a_task_unfinished(ada, checker):
     fields = [
         {"type": "textfield", "key": "note", "label": "Note"},
         {"type": "filepicker", "key": "scan", "label": "Scan"},
+        _DUE,
         DAY,
     ]
     ada.call("instances", definition_key=ada.deploy(write_model("unfinished", schema=write_form(fields))))
@@ -64,6 +67,12 @@ def leave_a_task_unfinished(ada, checker):
     page.get_by_role("link", name="Save for later").press("Enter")
     expect(page.get_by_text("except for an incomplete date")).to_be_visible()
     day.fill("2030-02-03")
+    ada.form.get_by_label("Note").focus()
+    expect(page.get_by_text("except for an incomplete date")).to_be_hidden()
+    ada.form.get_by_label("Due on").fill("2030-02-04")
+    page.get_by_role("link", name="Save for later").press("Enter")
+    expect(page.get_by_text("except for an incomplete date")).to_be_visible()
+    ada.form.get_by_label("Due at").fill("14:30")
     page.get_by_role("button", name="Postpone task").click()
     expect(page.get_by_text("1 task postponed.")).to_be_visible()
 
@@ -80,6 +89,9 @@ def leave_a_task_unfinished(ada, checker):
         expect(note).to_have_value("Half")
         note.fill("Whole")
         expect(other.get_by_text("Entries saved")).to_be_visible()
+        other.frame_locator("#model-form iframe").get_by_label("Day", exact=True).fill("2030-02")
+        note.focus()
+        expect(other.get_by_text("except for an incomplete date")).to_be_visible()
     ada.open_newest_task()
     expect(ada.form.get_by_label("Note")).to_have_value("Whole")
     checker.check()
@@ -88,4 +100,5 @@ def leave_a_task_unfinished(ada, checker):
     values = {it["name"]: it["value"] for it in ada.call(f"{task}/form")["variables"]}
     assert values["note"] == '"Whole"'
     assert values["day"] == '"2030-02-03"'
+    assert values["due"] == '"2030-02-04T14:30"'
     assert "scan.txt" in values["scan"]

@@ -14,6 +14,13 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
     return new URLSearchParams({ form_data: entries, revision });
   };
 
+  const showSaved = (omitted) => {
+    status.textContent = omitted ? `Entries saved, except for ${omitted}` : "Entries saved";
+  };
+  const noteOmission = (omitted) => {
+    if (status?.textContent.startsWith("Entries saved") && !status.textContent.endsWith("a file")) showSaved(omitted);
+  };
+
   // Returns whether the cluster has everything that the form shows.
   const send = async (isLeaving) => {
     if (!isLeaving && !isUnsaved()) return true;
@@ -26,7 +33,7 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
       }
       if (isClosed()) return true;
       keep(entries === saved ? { saved, form: undefined } : { saved });
-      if (entries === saved) status.textContent = omitted ? `Entries saved, except for ${omitted}` : "Entries saved";
+      if (entries === saved) showSaved(omitted);
       return !omitted;
     } catch (error) {
       if (isClosed()) return true;
@@ -83,5 +90,5 @@ window.createFormDrafts = ({ host, kept, keep, post, collect, explain, isClosed 
     if (status) status.textContent = "";
     saveSoon();
   };
-  return { change, saveSoon, read: () => entries };
+  return { change, noteOmission, saveSoon, read: () => entries };
 };

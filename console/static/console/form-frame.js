@@ -131,12 +131,19 @@
     tell("shown");
   };
 
-  // Returns what a draft would lack. The text of a number is data even if it is unreadable, so no value is passed.
-  const collect = async (isLeaving) => {
-    if (isLeaving) await Promise.all(inputs.map((kind) => kind.finishTyping()));
-    if (!await finishUploads(form._getState().data)) return "a file";
+  // The text of a number is data even if it is unreadable, so no value is passed.
+  const findIncomplete = () => {
     const fields = form.get("formFieldInstanceRegistry").getAllKeyed();
     return fields.some((it) => inputs.some((kind) => kind.listProblems(it, null).length)) ? "an incomplete date or choice" : "";
+  };
+  // Such an entry changes no data, so the page would go on saying that all is saved.
+  const checkSoon = () => setTimeout(() => tell("checked", { omitted: findIncomplete() }));
+  for (const name of ["change", "focusout"]) addEventListener(name, checkSoon, true);
+
+  // Returns what a draft would lack.
+  const collect = async (isLeaving) => {
+    if (isLeaving) await Promise.all(inputs.map((kind) => kind.finishTyping()));
+    return await finishUploads(form._getState().data) ? findIncomplete() : "a file";
   };
 
   addEventListener("message", async ({ source, data }) => {

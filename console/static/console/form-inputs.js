@@ -3,7 +3,7 @@
 window.createFormInputs = (form) => {
   const { Datetime, Numberfield } = FormViewer;
   const { UNREADABLE, isInexact, isUnreadable } = formValues;
-  // form-js shows this sentence itself, but submits null.
+  // form-js shows this sentence itself unless the field is required, but submits null.
   const HALF_ENTERED = "Date and time must both be entered.";
   const TIME_INTERVALS = [1, 5, 10, 15, 30, 60];
   // form-js passes a date on in effects, each of which Preact runs after at most 100 ms.
@@ -95,7 +95,7 @@ window.createFormInputs = (form) => {
     const { domId, field, fieldInstance } = props;
     const node = Datetime({
       ...props,
-      errors: props.errors.filter((it) => it !== HALF_ENTERED),
+      errors: props.errors.filter((it) => it !== HALF_ENTERED || field.validate?.required),
       // Unasked, form-js would drop a stored time's seconds and change its zone.
       onChange: (it) => visited.has(fieldInstance.instanceId) && props.onChange(it),
     });
@@ -133,7 +133,7 @@ window.createFormInputs = (form) => {
     if (field?.type === "number" && isUnreadable(value)) return [`Enter a number such as ${formLocale.numberExample}.`];
     if (!visited.has(instanceId)) return [];
     const [date, time] = ["date", "time"].map((it) => document.getElementById(`${visited.get(instanceId)}-${it}`));
-    const isHalf = date && time && !date.value !== !time.value && value === null && !field.validate?.required;
+    const isHalf = date && time && !date.value !== !time.value && value === null;
     return [findDateProblem(date), findTimeProblem(time, field), isHalf && HALF_ENTERED].filter(Boolean);
   };
 

@@ -130,6 +130,7 @@
     },
     failed: ({ reason }) => say(`This form has an error: ${reason}. Ask the form’s author to correct it.`),
     resized({ height }) { frame.height = Math.min(height, 100_000); },
+    checked: ({ omitted }) => drafts.noteOmission(omitted),
     changed: (message) => isReadOnly || !draft || drafts.change(message.draft),
     invalid: () => say(INVALID),
     valid: () => note.textContent.startsWith(INVALID) && say(""),
