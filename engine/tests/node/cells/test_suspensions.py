@@ -40,13 +40,13 @@ def test_a_batch_suspends_and_resumes_the_instances_of_another_cell(cluster):
 
 
 @pytest.mark.timeout(600)
-def test_erasures_leave_nothing_of_a_suspended_instance_or_of_a_message_that_one_keeps(cluster):
+def test_erasures_leave_nothing_of_suspended_instances_or_of_the_messages_that_they_keep(cluster):
     orders = [key_at(1, 2, number) for number in range(2)]
     tomorrow = (datetime.now(UTC) + timedelta(days=1)).isoformat()
     erased = cluster.create_on(2, {"order": orders[0], "deadline": tomorrow, "name": "canary-instance"})
-    keeper = cluster.create_on(2, {"order": orders[1], "deadline": tomorrow})
+    other = cluster.create_on(2, {"order": orders[1], "deadline": tomorrow})
     with ViewClient(cluster.nodes[0].port, retries=True) as client:
-        for key, order in zip((erased, keeper), orders, strict=True):
+        for key, order in zip((erased, other), orders, strict=True):
             client.post(f"process-instances/{key}/suspension")
             client.post("messages/publication", name="paid", correlationKey=order, variables={"card": "canary-card"})
         cluster.wait_until(lambda: list_files_with_data(cluster.nodes[1].folder, b"canary-card"))
@@ -56,5 +56,5 @@ def test_erasures_leave_nothing_of_a_suspended_instance_or_of_a_message_that_one
             change(client, "POST", "erasures", **selection, cancel_running=True)
 
         cluster.wait_until(lambda: {it["state"] for it in client.ask("erasures")["items"]} == {"clean"})
-        assert client.keys() == [str(keeper)]
+        assert client.keys() == []
         assert list_files_with_data(cluster.folder) == []
