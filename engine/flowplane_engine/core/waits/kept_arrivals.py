@@ -68,7 +68,7 @@ def find_full_receivers(state: State, topic: Topic) -> dict[str, int]:
     """Return by process the subscriptions of full trees that a new message would go to.
 
     Raises:
-        CommandRejected: no other process has a use for the message.
+        CommandRejected: no other process waits for the message or starts with it.
     """
     receivers: dict[str, MessageSubscription | Subscribe] = {}
     for subscriptions in (state.remote_subscriptions, state.message_subscriptions):
@@ -81,7 +81,7 @@ def find_full_receivers(state: State, topic: Topic) -> dict[str, int]:
     full = {process_id: receiver.key for process_id, receiver in receivers.items() if _is_full(receiver)}
     if full:
         others = {*receivers, *state.message_starts.get(topic[0], ())} - full.keys()
-        if not others and not state.processes.may_wait_for(topic[0], besides=full):
+        if not others:
             raise _refuse(next(iter(full)))
     return full
 

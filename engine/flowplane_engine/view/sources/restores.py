@@ -54,9 +54,10 @@ def _compare_with_data(source: Source, position: Position, settings: ViewSetting
     if is_unchanged:
         # As in a copy, the position is the backup's own, with any offer that was open then.
         return
-    if restored:
+    # After a rollback, these offsets are those of an older restore, and the data has got more since.
+    if restored and not (is_rollback and backup):
         _note_missed(source, position, backup, restored.time, now)
-    elif is_rollback and not tally.departures:
+    elif is_rollback and not (tally.departures or backup):
         # The source began after the restore that is rolled back.
         _note_missed(source, position, b"", source.created_at - 1, now)
     elif tally.timeline is not None:

@@ -193,6 +193,16 @@ def test_what_other_processes_leave_for_a_full_instance_is_bounded(partition):
     assert len(cluster.leaders[HOME].state.messages) == 9
 
 
+def test_a_process_that_could_wait_but_does_not_leaves_the_refusal_in_place():
+    idle = model(b.catch("wait", A), process_id="other")
+    scenario, _ = start_suspended(model(b.service_task("work"), handler(A, interrupting=False)), idle)
+    for _ in range(4):
+        scenario.publish("A", KEY, LARGE)
+
+    with pytest.raises(CommandRejected, match="no room to keep more"):
+        scenario.publish("A", KEY)
+
+
 def keep_directly(scenario, variables=b"{}"):
     first = next(it for it in scenario.engine.state.waits.values() if isinstance(it, MessageSubscription))
     check_receiver(first, variables)

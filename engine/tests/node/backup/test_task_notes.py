@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from tests.node.backup.cells.restores import restart_all
-from tests.node.backup.store import back_up, find_point, note_time
+from tests.node.backup.store import back_up, find_point, note_time, restart
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
@@ -86,3 +86,17 @@ def test_a_point_in_time_has_no_later_note(tmp_path, prefix, folder):
     restoring = *VIEW, *prefix.restoring_time(moment)
     with NodeProcess(tmp_path / folder, *restoring) as node, ViewClient(node.port, retries=True) as client:
         assert read_notes(client, task) == (["Comment 1", "Just before"], '{"amount": 1}')
+
+
+def test_the_rollback_of_a_restore_brings_the_later_notes_back(tmp_path, prefix):
+    with NodeProcess(tmp_path / "data", *VIEW, *prefix.options) as node, ViewClient(node.port, retries=True) as client:
+        task = open_task(client)
+        write_notes(client, task, 1)
+        assert back_up(node) == "done"
+        write_notes(client, task, 2)
+        restart(node, *VIEW, *prefix.restoring(1))
+        assert read_notes(client, task) == (["Comment 1"], '{"amount": 1}')
+
+        restart(node, *VIEW, *prefix.options, "--data-epoch", "0")
+
+        assert read_notes(client, task) == (["Comment 1", "Comment 2"], '{"amount": 2}')

@@ -98,3 +98,13 @@ def test_a_rewind_that_only_the_source_has_stored_is_reported(position):
     position.check_rewinds(2, 20)
 
     assert "has not gone back" in position.tally.loss.summary
+
+
+def test_a_rollback_to_data_with_unknown_offsets_is_reported_and_offers_nothing(position, start_on, backup):
+    start_on(3, backup)
+    position.tally.departures = []
+
+    start_on(2, backup)
+
+    assert position.tally.missed == []
+    assert "not known" in position.tally.loss.explanation
