@@ -47,6 +47,7 @@ from flowplane_engine.core.tables.instances import (
     Subscription,
     Timer,
 )
+from flowplane_engine.core.variables.scopes import runs_handlers_together
 from flowplane_engine.core.waits.delayed import list_missed_signals
 from flowplane_engine.core.waits.retention import Retention
 from flowplane_engine.core.waits.suspending import stop_for_dropped_event
@@ -476,9 +477,11 @@ class EventCatcher:
         """Return the active instance and the element that catch an error or escalation."""
         scope: ElementInstance | None = instance
         inner: ElementInstance | None = None
+        is_from_handler = False
         while scope is not None:
             if scope.is_compensating:
                 catching = []
+                is_from_handler |= runs_handlers_together(scope)
             else:
                 catching = self._catching(scope, inner, type, code)
             if catching:
@@ -489,6 +492,10 @@ class EventCatcher:
                 return scope, (named or catching)[0]
             inner = scope
             scope = scope.parent
+            if is_from_handler and inner.is_compensating and inner.element.camunda7 is not None:
+                # In Camunda 7, a handler stands beside its activity, and not in the event subprocess that has run it.
+                while scope is not None and scope.element is not inner.element.scope:
+                    scope = scope.parent
         return None
 
     @staticmethod

@@ -121,7 +121,7 @@ class Camunda7Service:
             reason = f"This API needs release {FIRST_CAMUNDA7.release} on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)
         parameters = {}
-        query = head.target.partition("?")[2]
+        query = _read_query(head)
         if query and found.route.process is Process.NODE:
             parameters = read_parameters(query, found.route.parameters)
         respond = partial(self._respond, found, head, parameters, scopes)
@@ -182,6 +182,14 @@ def _describe_result(result: object) -> HttpResponse:
     return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
 
 
+def _read_query(head: HttpHead) -> str:
+    """Libraries for browsers add the parameter `_` to get past caches."""
+    query = head.target.partition("?")[2]
+    if "_=" not in query:
+        return query
+    return "&".join(part for part in query.split("&") if not part.startswith("_="))
+
+
 async def _forward(route: str, request: Camunda7Request) -> HttpResponse:
-    query = request.head.target.partition("?")[2]
+    query = _read_query(request.head)
     return await request.cluster.ask_view(route, "".join(request.names), query, request.content)

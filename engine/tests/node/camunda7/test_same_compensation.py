@@ -108,6 +108,18 @@ def test_the_error_of_a_handler_is_caught_around_the_throwing_event(api, name):
     assert list_waits(api, instance) == ["repair"]
 
 
+def test_the_error_of_a_handler_starts_its_event_subprocess_again(api, name):
+    path = chain(node("startEvent", "caught", tag("errorEventDefinition")), work(name, "decide"), compensate())
+    beside = undo_with("book", work(name, "undo")) + node("subProcess", "failed", path, triggeredByEvent="true")
+    instance = run(api, name, node("task", "book"), beside=beside)
+    api.report(*api.fetch(name), "bpmnError", errorCode="E1")
+    api.report(*api.fetch(name), "complete")
+
+    api.report(*api.fetch(name), "bpmnError", errorCode="E1")
+
+    assert list_waits(api, instance) == ["decide"]
+
+
 def test_the_history_shows_a_handler_the_same_variables(ours, name):
     book = node("task", "book", repeat(True))
     event = compensate("", parameters({"why": "late"}))

@@ -52,6 +52,12 @@ def test_a_worker_may_send_back_its_whole_task(api, name, instance):
     assert api.variables(instance) == {"x": typed("Integer", 1)}
 
 
+def test_a_parameter_against_caches_is_ignored(api, instance):
+    assert api.ids("process-instance", _=123, processInstanceIds=instance) == {instance}
+    assert api.get(f"process-instance/{instance}", _=123)["id"] == instance
+    assert api.get(f"process-instance/{instance}/variables", _=123) == {}
+
+
 def test_a_cancellation_may_skip_listeners(api, instance):
     api.send("DELETE", f"process-instance/{instance}?skipCustomListeners=true")
 

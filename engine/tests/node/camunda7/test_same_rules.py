@@ -197,3 +197,11 @@ def test_an_empty_list_of_job_ids_is_no_filter(api, name):
     api.deploy(line(cycle("intermediateCatchEvent", "R/P1D"), process_id=name))
 
     assert len(api.post("job", processInstanceId=api.start(name), jobIds=[])) == 1
+
+
+def test_a_priority_whose_variable_is_missing_is_zero(api, name):
+    api.deploy(line(check(name), process_id=name, c_taskPriority="${missing}"))
+
+    api.start(name)
+
+    assert [task["priority"] for task in api.fetch(name)] == [0]

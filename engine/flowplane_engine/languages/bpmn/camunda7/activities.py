@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
-from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate
+from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate, TaskPriority
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, read_setting
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
@@ -90,7 +90,7 @@ class ActivityReader:
         priority = self._read("a task priority", text)
         if priority.is_constant and not (re.fullmatch("[+-]?[0-9]{1,10}", text) and int(text) in JOB_PRIORITIES):
             self._refuse(f"has the task priority {shorten(text)!r}: use a whole number of 32 bits")
-        return priority
+        return TaskPriority(priority.text)
 
     def _read_delegate(self, holder: XmlElement, noun: str, name: str) -> None:
         constants = {}

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import Element
     from flowplane_engine.languages.bpmn.reading.draft import Draft
 
-_SUBSCRIBED_TYPES: Final = (EventType.MESSAGE, EventType.SIGNAL, EventType.CONDITIONAL)
+_THROWN_TYPES: Final = (EventType.ERROR, EventType.ESCALATION)
 
 
 def warn_of_differences(draft: Draft) -> None:
@@ -34,7 +34,8 @@ def warn_of_differences(draft: Draft) -> None:
 
 
 def _describe_execution(element: Element) -> Iterator[str]:
-    if element.condition is not None and not element.is_interrupting:
+    # An event subprocess has the condition of its start event, which gets the warning.
+    if element.condition is not None and not element.is_interrupting and element.behavior is not Behavior.SCOPE:
         yield (
             "occurs again only when a variable that it watches changes its value. In Camunda 7, the same value "
             "repeats it too, and so does any other variable unless the event has a variable name"
@@ -43,7 +44,7 @@ def _describe_execution(element: Element) -> Iterator[str]:
         yield "reads its collection once. Camunda 7 reads it for each item, which matters if it changes meanwhile"
     if any(it.behavior is Behavior.SCOPE and it.is_interrupting for it in element.catches):
         for event in element.catches:
-            if event.behavior is not Behavior.SCOPE and event.event and event.event.type in _SUBSCRIBED_TYPES:
+            if event.behavior is not Behavior.SCOPE and event.event and event.event.type not in _THROWN_TYPES:
                 yield f"still waits for {event.label} while its interrupting event subprocess runs, unlike in Camunda 7"
 
 
@@ -56,3 +57,6 @@ def _describe_compensation(subprocess: Element, named: set[str]) -> Iterator[str
         yield "is compensated once. After an event has named it, Camunda 7 lets a later one run the handlers inside it"
     if handler is not None and handler.behavior is Behavior.SCOPE:
         yield f"is compensated by {handler.label} and the handlers inside it. Camunda 7 runs only the former, twice"
+    events = (*subprocess.catches, *(subprocess.body or subprocess).catches)
+    if any(it.event and it.event.type in _THROWN_TYPES for it in events):
+        yield "catches nothing once it has completed. In Camunda 7, it still catches its compensation handlers' errors"

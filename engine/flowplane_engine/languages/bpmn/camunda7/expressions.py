@@ -38,6 +38,17 @@ class TaskDate(JuelExpression):
         return value
 
 
+class TaskPriority(JuelExpression):
+    """The priority of an external task."""
+
+    def evaluate(self, context: Context, *expected: str) -> Any:
+        """Return the value, which is 0 if a variable is missing."""
+        try:
+            return super().evaluate(context, *expected)
+        except MissingVariable:
+            return 0
+
+
 class EventCondition(JuelExpression):
     """The condition of a conditional event."""
 
