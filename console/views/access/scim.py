@@ -88,4 +88,8 @@ def token_revoke(request: HttpRequest, actor: Actor, scim_token_id: UUID) -> Htt
 
 
 def _new_token_form(actor: Actor, data: QueryDict | None) -> ScimTokenForm:
-    return ScimTokenForm(data, clusters=cluster_names(actor), limits=scim_tokens.limits_for_new_token(actor))
+    limits = scim_tokens.limits_for_new_token(actor)
+    if limits is None and not scim_tokens.tokens_of(actor).exists():
+        # A directory sends a user before the user's groups, so a first token proposes no cluster.
+        limits = Limits(frozenset(), frozenset())
+    return ScimTokenForm(data, clusters=cluster_names(actor), limits=limits)
