@@ -112,7 +112,7 @@ def erasure_new(page: ViewPage) -> HttpResponse:
         try:
             if "confirmed" in sent:
                 consent = {"max_instances": read_key(sent["confirmed"]), "cancel_running": "cancel_running" in sent}
-                if "keep_evaluations" in sent:
+                if sent.get("keep_evaluations"):
                     consent["keep_evaluations"] = True
                 return redirect(
                     page.url("erasure", page.change("start_erasure", body=form.cleaned_data | consent)["id"])

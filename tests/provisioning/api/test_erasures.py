@@ -167,8 +167,11 @@ def test_the_console_offers_to_keep_evaluations_that_match_by_chance(view, view_
     view_engine.command("decision-definitions/evaluation", {"decisionDefinitionId": "discount"})
     pages = browser(alice)
     form = f"{view}/erasures/new"
-    assert "Keep 1 decision evaluation" in pages.post(form, {"business_key": "10"}).text
+    preview = pages.post(form, {"business_key": "10"}).text
+    assert all(f"required>{choice} 1 decision evaluation" in preview for choice in ("Erase", "Keep"))
 
     report = pages.post(form, {"business_key": "10", "confirmed": 0, "keep_evaluations": "on"}).url
 
     assert api(alice).get(f"/api/v1{report}").json()["evaluation_count"] == 0
+    report = pages.post(form, {"business_key": "10", "confirmed": 0, "keep_evaluations": ""}).url
+    assert api(alice).get(f"/api/v1{report}").json()["evaluation_count"] == 1
