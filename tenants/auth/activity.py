@@ -10,6 +10,8 @@ from django.http import HttpRequest
 from django.http.response import HttpResponseBase
 from django.utils import timezone
 
+from tenants.auth.company_sessions import end_lapsed_session
+
 
 class SessionActivityMiddleware:
     """Replaces allauth's middleware, which needs five statements for every request. This usually needs one."""
@@ -19,6 +21,8 @@ class SessionActivityMiddleware:
 
     def __call__(self, request: HttpRequest) -> HttpResponseBase:
         """Update the time of a known client. allauth records a new session, address or browser."""
+        if request.session.session_key:
+            end_lapsed_session(request)
         if request.session.session_key and request.user.is_authenticated:
             known = UserSession.objects.filter(
                 session_key=request.session.session_key,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from unittest import mock
 from urllib.parse import parse_qs, urlsplit
 from uuid import uuid4
@@ -450,3 +451,21 @@ def test_only_the_providers_fault_raises_an_alert(use_provider, round_trip, visi
     use_provider()
     round_trip(claims_of(new_address()))
     assert not committed(sign_in_outages.is_failing)
+
+
+@pytest.mark.parametrize("is_operator", [False, True])
+def test_reserving_passwords_for_operators_ends_the_sessions_of_the_others(use_provider, is_operator):
+    client = sign_in(new_user(is_staff=is_operator).email)
+    use_provider(OIDC_ONLY="on")
+
+    client.get("/api/v1/me")
+
+    assert bool(signed_in_as(client)) is is_operator
+
+
+@pytest.mark.parametrize(("hours", "status"), [(11, 200), (13, 401)])
+def test_a_session_from_the_provider_lasts_twelve_hours(round_trip, hours, status):
+    client = round_trip(claims_of(new_address())).client
+
+    with mock.patch("time.time", return_value=time.time() + hours * 3600):
+        assert client.get("/api/v1/me").status_code == status
