@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import uuid
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from typing import Any
 
@@ -51,7 +51,8 @@ def rotate_signing_key(*, revoke_old: bool = False) -> SigningKey:
     key = _create_signing_key(database_now() + (timedelta() if revoke_old else ACTIVATION_DELAY))
     others = SigningKey.objects.exclude(pk=key.pk)
     if revoke_old:
-        others.filter(not_retired()).update(retires_at=Now())
+        # With the present time, a clock that jumps back would publish them again.
+        others.update(retires_at=datetime.fromtimestamp(0, UTC))
     else:
         last_token_expires = key.activates_at + timedelta(seconds=settings.TOKEN_LIFETIME_SECONDS)
         others.filter(retires_at=None).update(retires_at=last_token_expires + RETIREMENT_SLACK)

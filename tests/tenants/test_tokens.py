@@ -14,6 +14,7 @@ from uuid import uuid4
 import pytest
 from cryptography.fernet import Fernet
 from django.core.management import call_command
+from django.db.models import F
 from django.utils import timezone
 from joserfc import jwt
 from joserfc.jwk import KeySet, RSAKey
@@ -471,6 +472,14 @@ def test_key_revocation_unpublishes_old_keys_and_activates_the_new_one(client: W
     token = request_token(client, grant(worker)).json()["access_token"]
     assert json.loads(base64.urlsafe_b64decode(token.partition(".")[0] + "=="))["kid"] == only["kid"]
     assert AuditEvent.objects.get(action="signing_key.rotated").changes["withdraw"] == [None, True]
+
+
+def test_a_withdrawn_key_stays_unpublished_when_the_clock_jumps_back() -> None:
+    new = tokens.rotate_signing_key(revoke_old=True)
+
+    SigningKey.objects.update(retires_at=F("retires_at") + timedelta(days=365))
+
+    assert [key["kid"] for key in tokens.public_jwks()["keys"]] == [new.kid]
 
 
 def test_missing_signing_key_returns_503(client: WebClient, worker: NewSecret) -> None:
