@@ -1,6 +1,7 @@
-"""The units that docs/admin/install-server.md installs."""
+"""The units and settings that docs/admin/install-server.md installs."""
 
 import re
+import subprocess
 
 import pytest
 
@@ -31,3 +32,15 @@ def test_units_start_subcommands_which_a_checkout_and_a_wheel_both_have(process)
 def test_the_target_starts_and_stops_every_unit():
     services = {file.name: read_unit(file.name)["PartOf"] for file in UNITS.glob("*.service")}
     assert services == dict.fromkeys(read_unit("flowplane.target")["Wants"].split(), "flowplane.target")
+
+
+def test_a_second_run_of_the_script_keeps_the_keys(tmp_path):
+    page = (CHECKOUT / "docs/admin/install-server.md").read_text()
+    (script,) = [it for it in re.findall(r"```sh\n(.*?)```", page, re.DOTALL) if "openssl req" in it]
+    script = re.sub("/(etc|srv)/flowplane", str(tmp_path), script).replace("flowplane engine install", "true")
+
+    def run():
+        subprocess.run(["sh", "-ec", script], check=True, capture_output=True)
+        return [(tmp_path / name).read_text() for name in ("flowplane.env", "ca.key")]
+
+    assert run() == run()
