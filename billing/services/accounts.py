@@ -11,7 +11,7 @@ from django.conf import settings
 from django.core.exceptions import ValidationError
 from django.core.validators import validate_email
 from django.db import transaction
-from django.db.models import Q
+from django.db.models import Exists, OuterRef, Q
 
 from billing.entitlements import plan_of
 from billing.models import Adjustment, BillingAccount, Plan, PriceBook, Resource
@@ -22,6 +22,7 @@ from billing.selectors.accounts import find_account
 from common.errors import InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
+from tenants.models import Membership, Organization
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
@@ -44,6 +45,24 @@ def change_details(*, actor: Actor, details: Mapping[str, Any]) -> BillingAccoun
         account.save(update_fields=None if account._state.adding else list(changes))
         audit.record(actor, action="billing_details.changed", target=account, changes=changes)
     return account
+
+
+def store_default_currency() -> None:
+    """Store the default currency for each organization without one, once it has prices. Usually one query.
+
+    A later change of the setting would otherwise apply to their open months, which have no prices in the new currency.
+    """
+    currency = settings.BILLING_CURRENCY
+    lacking = Organization.objects.filter(
+        Exists(PriceBook.objects.filter(currency=currency, published_at__isnull=False)),
+        Exists(Membership.objects.filter(organization=OuterRef("pk"))),
+        ~Exists(BillingAccount.objects.filter(organization=OuterRef("pk"))),
+    )
+    if lacking.exists():
+        with transaction.atomic():
+            locked = lacking.select_for_update(no_key=True, skip_locked=True).values_list("pk", flat=True)
+            rows = [BillingAccount(organization_id=key, currency=currency) for key in locked]
+            BillingAccount.objects.bulk_create(rows, batch_size=1000, ignore_conflicts=True)
 
 
 def clean_cc_emails(typed: Sequence[str]) -> list[str]:

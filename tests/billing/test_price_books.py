@@ -10,7 +10,9 @@ from django.urls import reverse
 from billing.enums import Meter
 from billing.models import Plan, Price, PriceBook
 from billing.pricing.estimates import Footprint
+from billing.selectors.accounts import find_account
 from billing.selectors.prices import get_prices
+from billing.services.accounts import store_default_currency
 from billing.services.prices.price_books import draft_next_version, preview_publication, publish_book
 from common.errors import Conflict, InvalidRequest
 from provisioning.domain.catalogue import SIZES
@@ -163,3 +165,16 @@ def test_only_a_new_installation_gets_starting_prices(settings, acorn):
     assert {size.slug for size in SIZES} <= {rule.size for rule in free.rules}
     assert free.estimate_month(micro, others=[]) == 0
     assert free.estimate_month(micro, others=[micro]) > 0
+
+
+@pytest.mark.usefixtures("plans")
+@pytest.mark.parametrize(("first", "expected"), [("EUR", "EUR"), ("USD", "CHF")], ids=["priced", "without prices"])
+def test_an_organization_keeps_a_default_currency_that_had_prices(settings, first, expected):
+    make_price_book()
+    organization = make_person().organization
+    settings.BILLING_CURRENCY = first
+    store_default_currency()
+
+    settings.BILLING_CURRENCY = "CHF"
+
+    assert find_account(organization.pk).currency == expected

@@ -13,6 +13,7 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
+from billing.services.accounts import store_default_currency
 from billing.services.collecting import arrears, collection, receivables
 from billing.services.invoicing import exchange_rates, invoice_mails, invoices, vat_checks
 from billing.services.usage import backup_storage, rollup
@@ -158,6 +159,7 @@ class Command(BaseCommand):
             (SUPPORT_EVERY_SECONDS, start_for_end_of_support),
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
+            (INVOICES_EVERY_SECONDS, store_default_currency),
             (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),
             (INVOICES_EVERY_SECONDS, BackgroundTask(_check_vat_ids, is_due=_are_vat_checks_due)),
             (EXCHANGE_RATES_EVERY_SECONDS, BackgroundTask(exchange_rates.fetch_due, is_due=exchange_rates.has_due)),
