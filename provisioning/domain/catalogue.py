@@ -107,6 +107,8 @@ SIZES = (
     # Each cell is like `resilient`, so a resize from that size only adds cells.
     SizeEntry("resilient-2-cells", "Resilient, 2 cells", 6, 6, 3, memory_mib=640, disk_mib=1024, cells=2),
     SizeEntry("resilient-4-cells", "Resilient, 4 cells", 12, 12, 3, memory_mib=640, disk_mib=1024, cells=4),
+    # Each cell is like `resilient-6`.
+    SizeEntry("resilient-6-2-cells", "Resilient, 2 large cells", 6, 12, 3, 2048, 20480, cpu_millis=1000, cells=2),
     # A node runs its commands on one core, so these use a machine with many. Each cell is like `small-plus`.
     SizeEntry("multicore-8", "Multicore, 8 cells", 8, 8, 1, memory_mib=1024, disk_mib=2048, cpu_millis=400, cells=8),
     # With these, each layout above can get more memory.
@@ -117,6 +119,9 @@ SIZES = (
     SizeEntry("resilient-10-4g", "Resilient, 10 partitions, 4 GiB", 5, 10, 3, 4096, 40960, cpu_millis=1000),
     SizeEntry("resilient-2-cells-2g", "Resilient, 2 cells, 2 GiB", 6, 6, 3, 2048, 1024, cells=2),
     SizeEntry("resilient-4-cells-2g", "Resilient, 4 cells, 2 GiB", 12, 12, 3, 2048, 1024, cells=4),
+    SizeEntry(
+        "resilient-6-2-cells-4g", "Resilient, 2 large cells, 4 GiB", 6, 12, 3, 4096, 20480, cpu_millis=1000, cells=2
+    ),
     SizeEntry("multicore-8-2g", "Multicore, 8 cells, 2 GiB", 8, 8, 1, 2048, 2048, cpu_millis=400, cells=8),
 )
 

@@ -31,6 +31,8 @@ _HOURLY = {
     "resilient-10-4g": 140,
     "resilient-2-cells-2g": 84,
     "resilient-4-cells-2g": 168,
+    "resilient-6-2-cells": 108,
+    "resilient-6-2-cells-4g": 168,
     "multicore-8-2g": 128,
     "": 28,
 }

@@ -93,7 +93,7 @@ def test_a_deletion_has_one_button_that_undoes_it(browser: Browser, alice: Perso
 
 def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, alice: Person) -> None:
     fields = browser(alice).get(page("cluster_new")).context["form"].fields
-    assert [slug for slug, _ in fields["plan_type"].choices][-16:] == [
+    assert [slug for slug, _ in fields["plan_type"].choices][-18:] == [
         "resilient",
         "resilient-4",
         "resilient-plus",
@@ -106,10 +106,12 @@ def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, al
         "resilient-plus-2g",
         "resilient-10",
         "resilient-2-cells-2g",
+        "resilient-6-2-cells",
         "resilient-6-4g",
         "multicore-8-2g",
         "resilient-10-4g",
         "resilient-4-cells-2g",
+        "resilient-6-2-cells-4g",
     ]
     assert [label for _, label in fields["release"].choices] == [
         f"Stable: {CURRENT_RELEASE} (default)",

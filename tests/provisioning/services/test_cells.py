@@ -87,7 +87,14 @@ def test_a_single_node_gets_one_cell_after_another(alice, region, create):
         assert len(region.clusters[cluster.pk].nodes) == reloaded(cluster).cells_with_data == cells
 
 
-@pytest.mark.parametrize("sizes", [("resilient", "resilient-2-cells", "resilient-4-cells"), ("small", "multicore-8")])
+@pytest.mark.parametrize(
+    "sizes",
+    [
+        ("resilient", "resilient-2-cells", "resilient-4-cells"),
+        ("small", "multicore-8"),
+        ("resilient-6", "resilient-6-2-cells"),
+    ],
+)
 def test_the_built_in_sizes_grow_into_each_other(alice, create, sizes):
     cluster = create(sizes[0])
     assert {resize(alice, cluster, size).state for size in sizes[1:]} == {"succeeded"}
