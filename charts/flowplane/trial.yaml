@@ -10,8 +10,8 @@ trial:
 # container/load-images gives the two images these names.
 image: {repository: localhost/flowplane}
 
-# The three ports in this file are those that `kubectl port-forward` opens on your machine.
-addresses: {public: "http://localhost:8080", api: "https://localhost:8443"}
+# The three ports in this file are those that `kubectl port-forward` opens on your machine. The demo has others.
+addresses: {public: "http://localhost:9080", api: "https://localhost:9443"}
 
 region:
   slug: trial

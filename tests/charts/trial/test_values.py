@@ -3,12 +3,14 @@
 import pytest
 import yaml
 
+from embedded.environment import ServerPorts
 from tests.charts import cases
 from tests.charts.cases import get_object, merged, run_helm
 from tests.charts.dry_run import assert_stored_unchanged
 from tests.charts.platforms.rendering import find_rules
 from tests.charts.product_cases import CHART, INGRESS, external, render
 from tests.charts.product_objects import containers, pods
+from tests.charts.trial.commands import FORWARD
 
 pytestmark = pytest.mark.kubernetes
 
@@ -145,3 +147,10 @@ def test_a_waker_without_its_defaults_is_refused(helm):
     result = run_helm(helm, "template", "flowplane", str(CHART), values=values)
 
     assert "waker: has no defaults" in result.stderr
+
+
+def test_the_page_forwards_the_trials_ports_which_the_demo_leaves_free() -> None:
+    public, api = (int(STANDALONE["addresses"][name].rpartition(":")[2]) for name in ("public", "api"))
+
+    assert f" {public}:8080 {api}:8443 " in FORWARD
+    assert {public, api}.isdisjoint({ServerPorts().plain, ServerPorts().tls})
