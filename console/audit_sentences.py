@@ -72,6 +72,7 @@ SENTENCES: dict[str, str] = {
     "cluster.delete_requested": "Asked to delete a cluster",
     "cluster.move_requested": "Asked to move a cluster",
     "cluster.move_withdrawn": "Ended a failed move",
+    "cluster.restore_found": "Recorded a restore that Flowplane’s database had lost",
     "cluster.recover_requested": "Asked to recover a cluster",
     "cluster.recover_withdrawn": "Ended a recovery before the cluster switched regions",
     "cluster.region_switched": "Switched a cluster to its new region",

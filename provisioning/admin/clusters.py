@@ -389,7 +389,9 @@ class ClusterAdmin(OperatorAdmin):
     def unpause(self, request: HttpRequest, cluster_id: UUID) -> HttpResponse:
         """Unpause the cluster, so that workers apply its desired state again."""
         row = self._get_cluster(cluster_id)
-        if row.pause_reason:
+        if obstacle := stale_database.explain_unsafe_unpausing(row):
+            messages.error(request, f"{row.name} stays paused. {obstacle}")
+        elif row.pause_reason:
             stale_database.unpause_cluster(actor=operator_of(request), cluster=row)
             messages.success(request, f"{row.name} is no longer paused. A worker will reconcile it within seconds.")
         else:

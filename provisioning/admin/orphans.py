@@ -193,6 +193,7 @@ class InstallationAdmin(OperatorAdmin):
         "paused_clusters",
         "credential_count",
         "credential_table",
+        "not_repeated",
         "key_table",
         "sequence",
     )
@@ -262,9 +263,14 @@ class InstallationAdmin(OperatorAdmin):
         """Return the number of credentials issued or revoked since the database copy was taken."""
         return len(row.report.get("credentials", ()))
 
+    @admin.display(description="access to withdraw by hand")
+    def not_repeated(self, row: Installation) -> SafeString | str:
+        """List the lost removals and suspensions that Flowplane could not repeat."""
+        return _html_table(row.report.get("not_repeated", ()), head=("kind", "id", "obstacle")) or "None."
+
     @admin.display(description="affected credentials")
     def credential_table(self, row: Installation) -> SafeString | str:
-        """List the affected credentials. Lost ones must be replaced, and reactivated ones must be revoked again."""
+        """List the affected credentials. Lost ones must be replaced."""
         names = ("state", "client_id", "secret", "name", "organization", "cluster", "created_at", "revoked_at")
         affected = row.report.get("credentials", ())
         return (

@@ -302,6 +302,7 @@ def take_inventories() -> None:
             continue
         with _error_boundary(region, "could not record the inventory of region %s"):
             found = orphans.add_stored(region, *response)
+            stale_database.follow_manifests(region, found)
             # A region that is being rebuilt may respond before all of its state is back.
             if region.maintenance_since is None:
                 missing = orphans.record_missing(region, found)

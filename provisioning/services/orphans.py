@@ -23,9 +23,10 @@ from provisioning.errors import Unmanaged
 from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Move, Orphan, Region, Release, SelfTest, Size
 from tenants import audit
 from tenants import services as tenancy
-from tenants.actor import Actor
+from tenants.actor import SYSTEM, Actor
 from tenants.models import Audience, Closure, ClosureState, Organization
 from tenants.services.organizations import lock_organization
+from tenants.services.revocations import raise_token_version
 
 # The engine may keep writing an abandoned backup for 15 minutes. Data written after the removal would leak.
 FAILED_BACKUP_GRACE = timedelta(minutes=20)
@@ -351,6 +352,25 @@ def _follow_move(found: Cluster, token_version: int) -> None:
         due_at=Now(),
     )
     Audience.objects.filter(pk=found.pk, token_version__lt=token_version).update(token_version=token_version)
+
+
+def follow_manifest(row: Cluster, manifest: Mapping[str, Any]) -> None:
+    """Take a later token version or timeline from a locked cluster's manifest. Raises `Conflict`."""
+    raise_token_version(row.audience_id, _token_version_of(manifest))
+    timeline = int(manifest.get("data_epoch", 0))
+    # A restore that this database knows is being rolled back.
+    if timeline <= row.timeline or row.operations.filter(changes__data_epoch__1=timeline).exists():
+        return
+    source = _source_backup(manifest, row)
+    if source._state.adding:
+        source.save(force_insert=True)
+    Cluster.objects.filter(pk=row.pk).update(
+        timeline=timeline,
+        data_source=source,
+        spec_generation=max(row.spec_generation, timeline, int(manifest.get("spec_generation", 0))) + 1,
+        due_at=Now(),
+    )
+    audit.record(SYSTEM, action="cluster.restore_found", target=row, changes={"data_epoch": (row.timeline, timeline)})
 
 
 def preview_adoption(entry: Orphan) -> tuple[Cluster | None, str]:

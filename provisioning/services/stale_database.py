@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import timedelta
 from typing import Any
 
@@ -12,9 +12,13 @@ from django.db.models import BigIntegerField, F, Subquery
 from django.db.models.functions import Cast, Extract, Greatest, Now
 
 from billing.services.invoicing.numbers import hold_numbers
+from common.errors import Conflict
+from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import OPEN_STATES, OperationKind, PauseReason, StepKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import CaseStage, Cluster, Installation, Move, Orphan, Region, SanctionCase
+from provisioning.services import orphans
+from provisioning.services.lost_withdrawals import list_withdrawals, repeat_withdrawals
 from provisioning.services.operations import open_operation, supersede_operations
 from tenants import audit
 from tenants import selectors as tenancy_read
@@ -86,13 +90,14 @@ def _shift_timestamps(jump: timedelta) -> None:
 
 
 def build_region_record(sequence: int, slugs: Collection[str]) -> dict[str, Any]:
-    """Return the record to store in these regions: the sequence number and recent credential changes, without secrets.
+    """Return the record to store in these regions: the sequence number and recent changes of access, without secrets.
 
-    First records that this sequence number is being sent to them. Two statements; idempotent.
+    First records that this sequence number is being sent to them. Three statements; idempotent.
     """
     Region.objects.filter(pk__in=slugs).update(sequence=Greatest("sequence", sequence))
     credentials = tenancy_read.access_changed_within(CREDENTIAL_HISTORY, limit=MAX_RECORDED_CREDENTIALS)
-    return {"beat": sequence, "sent_to": sorted(slugs), "credentials": credentials}
+    withdrawals = list_withdrawals(CREDENTIAL_HISTORY, limit=MAX_RECORDED_CREDENTIALS)
+    return {"beat": sequence, "sent_to": sorted(slugs), "credentials": credentials, "withdrawals": withdrawals}
 
 
 def is_stale() -> bool:
@@ -124,7 +129,7 @@ def detect_stale(region: Region, record: Mapping[str, Any]) -> bool:
 
 @transaction.atomic
 def mark_stale(record: Mapping[str, Any] | None = None) -> None:
-    """Mark the database as stale, pause all clusters and hold the numbers of invoices.
+    """Mark the database as stale, pause all clusters, hold the numbers of invoices, and withdraw access again.
 
     A cluster whose observed state matches its desired state is unpaused automatically. All other clusters, and all
     deletions, wait for an operator.
@@ -133,8 +138,6 @@ def mark_stale(record: Mapping[str, Any] | None = None) -> None:
     row = Installation.objects.select_for_update().get(pk=1)
     row.stale_since = Now()
     row.sequence = max(row.sequence, int((record or {}).get("beat", 0)))
-    row.report = _build_report(record or {}, row.report)
-    row.save()
     Cluster.objects.live().update(
         pause_reason=PauseReason.STALE_DATABASE.value,
         due_at=Now(),
@@ -145,6 +148,8 @@ def mark_stale(record: Mapping[str, Any] | None = None) -> None:
     hold_numbers()
     # Revoked logins and used refresh tokens would work again.
     Login.objects.all().delete()
+    row.report = _repeat_and_report(record or {}, row.report)
+    row.save()
     row.refresh_from_db()
     audit.record(SYSTEM, action="installation.set_back", target=row)
 
@@ -156,7 +161,22 @@ def _forget_moves() -> None:
     Move.objects.filter(has_old_engine=True).update(has_old_engine=False)
 
 
-def _build_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict[str, Any]:
+def _repeat_and_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict[str, Any]:
+    """Withdraw again what a region's record lists, and return the report."""
+    secrets = _compare_secrets(record)
+    failures = repeat_withdrawals(record.get("withdrawals", {}))
+    # The record of an earlier release has no withdrawals.
+    remaining = _compare_secrets(record)
+    secrets = [it if it in remaining else it | {"state": "revoked again"} for it in secrets]
+    return {
+        "credentials": [*(it for it in earlier.get("credentials", ()) if it not in secrets), *secrets],
+        "not_repeated": [*(it for it in earlier.get("not_repeated", ()) if it not in failures), *failures],
+        # Each region's clusters whose lost restore cannot be recorded, or None until its next inventory.
+        "unknown_data": dict.fromkeys(Region.objects.values_list("pk", flat=True)),
+    }
+
+
+def _compare_secrets(record: Mapping[str, Any]) -> list[dict[str, str]]:
     """List the secrets that differ from a region's record: lost ones get no tokens, and revoked ones work again."""
     recorded = record.get("credentials", ())
     known = tenancy_read.secrets_of(secret["client_id"] for secret in recorded)
@@ -167,12 +187,40 @@ def _build_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict
             differences.append(secret | {"state": "live again"})
         elif not secret["revoked_at"] and is_live is None:
             differences.append(secret | {"state": "lost"})
-    return {
-        "credentials": [
-            *(secret for secret in earlier.get("credentials", ()) if secret not in differences),
-            *differences,
-        ]
-    }
+    return differences
+
+
+def follow_manifests(region: Region, inventory: Iterable[FoundCluster]) -> None:
+    """Give a region's paused clusters the restores and revocations that this database has lost. Usually one query."""
+    paused = Cluster.objects.live().filter(region=region, pause_reason=PauseReason.STALE_DATABASE)
+    if not paused.exists():
+        return
+    manifests = {it.cluster_id: it.manifest for it in inventory}
+    with transaction.atomic():
+        installation, _ = Installation.objects.select_for_update().get_or_create(pk=1)
+        obstacles = {}
+        for row in paused.filter(pk__in=manifests).order_by("pk").select_for_update(no_key=True):
+            try:
+                orphans.follow_manifest(row, manifests[row.pk])
+            except Conflict as error:
+                obstacles[str(row.pk)] = error.message
+        installation.report.setdefault("unknown_data", {})[region.pk] = obstacles
+        installation.save(update_fields=["report"])
+
+
+def explain_unsafe_unpausing(cluster: Cluster) -> str:
+    """Return why unpausing could put a cluster back on older data or tokens, or ""."""
+    installation = get_installation()
+    is_given_up = cluster.is_lost or cluster.lifecycle == Lifecycle.DELETED
+    if installation is None or is_given_up or cluster.pause_reason != PauseReason.STALE_DATABASE:
+        return ""
+    obstacles = installation.report.get("unknown_data", {}).get(cluster.region_id, {})
+    if obstacles is None:
+        return (
+            "Flowplane has not checked yet whether it was restored or its access revoked after the database’s copy. "
+            "That takes up to a minute while its region responds."
+        )
+    return str(obstacles.get(str(cluster.pk), ""))
 
 
 @transaction.atomic

@@ -38,6 +38,7 @@ class AuditEvent(models.Model):
         indexes = [
             models.Index(fields=["organization", "-at", "-id"], name="audit_newest_first"),
             models.Index(fields=["at"], name="audit_at"),
+            models.Index(fields=["at"], condition=models.Q(action="member.removed"), name="audit_removals"),
         ]
 
     def __str__(self) -> str:

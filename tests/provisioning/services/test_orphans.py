@@ -513,7 +513,7 @@ def test_credentials_issued_since_the_copy_are_reported(alice: Person, healthy: 
     row = Installation.objects.get(pk=1)
     assert row.stale_since is not None
     reported = {(entry["client_id"], entry["state"]) for entry in row.report["credentials"]}
-    assert reported == {(lost.client_id, "lost"), (revoked.client_id, "live again"), (kept.client_id, "lost")}
+    assert reported == {(lost.client_id, "lost"), (revoked.client_id, "revoked again"), (kept.client_id, "lost")}
     assert AuditEvent.objects.filter(action="installation.set_back").count() == 1
     periodic.sync_region_records()
     assert AuditEvent.objects.filter(action="installation.set_back").count() == 1, (

@@ -1,0 +1,101 @@
+"""Records in the regions which access was withdrawn, and withdraws it again in a database that has lost that."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from datetime import timedelta
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import QuerySet, TextField, Value
+from django.db.models.functions import Cast, Now
+
+from common.errors import ControlPlaneError
+from provisioning.models import Cluster
+from provisioning.services.operator import suspensions
+from provisioning.services.operator.run import ActionRun
+from tenants import audit
+from tenants.actor import SYSTEM, Actor
+from tenants.errors import DEBT_REASON
+from tenants.models import AuditEvent, Credential, CredentialSecret, Membership, Organization
+from tenants.roles import Permission
+from tenants.services import credentials
+from tenants.services.organizations import remove_member
+
+# A region gets only ids, so the operator's own words are lost.
+RESTORED_SUSPENSION = "It was suspended before Flowplane’s database was restored."
+_NO_OPERATORS_REASON = ("", DEBT_REASON)
+
+
+def list_withdrawals(span: timedelta, *, limit: int) -> dict[str, list[str]]:
+    """Return the ids of what has lost its access lately, or is suspended by an operator, by kind. One query."""
+    since = Now() - span
+    removals = AuditEvent.objects.filter(action="member.removed", at__gt=since).order_by("-at")
+    rows: dict[str, QuerySet[Any]] = {
+        "credential": Credential.objects.filter(revoked_at__gt=since).order_by("-revoked_at"),
+        "disabled credential": Credential.objects.filter(disabled_at__gt=since).order_by("-disabled_at"),
+        "secret": CredentialSecret.objects.filter(revoked_at__gt=since).order_by("-revoked_at"),
+        "organization": Organization.objects.exclude(suspension_reason__in=_NO_OPERATORS_REASON),
+        "cluster": Cluster.objects.live().exclude(suspension_reason=""),
+    }
+    others = (found.values_list(Value(kind), Cast("pk", TextField()))[:limit] for kind, found in rows.items())
+    withdrawals: dict[str, list[str]] = {}
+    for kind, key in removals.values_list(Value("member"), "target_id")[:limit].union(*others):
+        withdrawals.setdefault(kind, []).append(key)
+    return withdrawals
+
+
+def repeat_withdrawals(withdrawals: Mapping[str, list[str]]) -> list[list[str]]:
+    """Repeat those that this database lacks. Return the kind, the id and the obstacle of each that needs a person."""
+    live = Credential.objects.filter(revoked_at=None)
+    # A credential takes along those that it has created, which are younger.
+    repetitions: dict[str, tuple[QuerySet[Any], Callable[[Any], None]]] = {
+        "credential": (live.order_by("-created_at"), _revoke_credential),
+        "disabled credential": (live.filter(disabled_at=None), _disable_credential),
+        "secret": (CredentialSecret.objects.filter(revoked_at=None, credential__in=live), _revoke_secret),
+        "member": (Membership.objects.all(), _remove_member),
+        "organization": (Organization.objects.filter(suspension_reason__in=_NO_OPERATORS_REASON), _suspend),
+        "cluster": (Cluster.objects.live().filter(suspension_reason=""), _suspend),
+    }
+    failures = []
+    for kind, (rows, repeat) in repetitions.items():
+        for row in rows.filter(pk__in=withdrawals.get(kind, ())):
+            try:
+                with transaction.atomic():
+                    repeat(row)
+            except ControlPlaneError as error:
+                failures.append([kind, str(row.pk), error.message])
+    return failures
+
+
+def _act_in(organization_id: UUID) -> Actor:
+    return replace(SYSTEM, organization_id=organization_id, permissions=frozenset(Permission))
+
+
+def _revoke_credential(row: Credential) -> None:
+    credentials.revoke_credential(actor=_act_in(row.organization_id), credential_id=row.pk)
+
+
+def _disable_credential(row: Credential) -> None:
+    credentials.update_credential(actor=_act_in(row.organization_id), credential_id=row.pk, is_disabled=True)
+
+
+def _revoke_secret(row: CredentialSecret) -> None:
+    credentials.revoke_secret(actor=_act_in(row.organization_id), credential_id=row.credential_id, secret_id=row.pk)
+
+
+def _remove_member(row: Membership) -> None:
+    remove_member(actor=_act_in(row.organization_id), membership_id=row.pk)
+
+
+def _suspend(row: Cluster | Organization) -> None:
+    actor = _act_in(row.organization_id if isinstance(row, Cluster) else row.pk)
+    run = ActionRun(actor, RESTORED_SUSPENSION, is_dry_run=False)
+    if isinstance(row, Cluster):
+        suspensions.suspend_cluster(run, row)
+    else:
+        suspensions.suspend_organization(run, suspensions.lock_with_clusters(row.pk))
+    changes = {"name": (None, row.name), "reason": (None, run.reason)}
+    audit.record(actor, action=f"operator.{row._meta.model_name}.suspend_requested", target=row, changes=changes)
