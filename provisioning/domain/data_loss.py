@@ -12,6 +12,10 @@ from provisioning.domain.operator_notes import with_note
 
 # Clocks differ, and a node whose folder was deleted keeps acknowledging records until a worker has ended it.
 _DECISION_MARGIN = timedelta(minutes=1)
+AWAITS_ERASURES = (
+    "Continuing waits until an intact cell tells which data was erased, "
+    "unless an operator continues without the erasures."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +29,7 @@ class DataLoss:
         lacks_folders: the region has not started the empty nodes, because their disks may only be unmounted.
         cell: the cell whose majority is lost. The nodes have their ids in the whole cluster.
         is_outdated: another cell knows of work that the survivors lack, as after a start from an older copy.
+        lacks_erasures: only another cell could tell what was erased, and no intact one answers.
     """
 
     empty_nodes: tuple[int, ...]
@@ -35,6 +40,7 @@ class DataLoss:
     lacks_folders: bool = False
     cell: int = FIRST_CELL
     is_outdated: bool = False
+    lacks_erasures: bool = False
 
     @classmethod
     def from_json(cls, content: Mapping[str, Any]) -> DataLoss:
@@ -49,6 +55,7 @@ class DataLoss:
             lacks_folders=content.get("lacks_folders") is True,
             cell=int(content.get("cell", FIRST_CELL)),
             is_outdated=content.get("is_outdated") is True,
+            lacks_erasures=content.get("lacks_erasures") is True,
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -62,6 +69,7 @@ class DataLoss:
             "lacks_folders": self.lacks_folders,
             "cell": self.cell,
             "is_outdated": self.is_outdated,
+            "lacks_erasures": self.lacks_erasures,
         }
 
     def is_accepted(self, accepted_at: datetime | None) -> bool:
@@ -94,8 +102,11 @@ class DataLoss:
         advice = "An operator must check whether the data can be brought back. Otherwise, restore a backup"
         if self.surviving_nodes:
             advice += ", or ask an operator to continue without the lost data"
+        sentences = [self.describe(), f"{advice}."]
+        if self.surviving_nodes and self.lacks_erasures:
+            sentences.append(AWAITS_ERASURES)
         return with_note(
-            f"{self.describe()} {advice}.",
+            " ".join(sentences),
             "Check that the disks are mounted, and follow the runbook: “Most nodes have lost their data”.",
         )
 

@@ -177,6 +177,7 @@ class DesiredCluster:
         token_url: where the engine gets tokens for clients that use HTTP Basic. A change restarts nothing.
         loss_accepted_at: when an operator decided to continue without lost data, until that is carried out.
         loss_accepted_cell: the cell that this decision was about.
+        continues_without_erasures: the decision also holds while that cell cannot learn what was erased.
         new_cells: how many of the last cells a resize is still adding. A change restarts nothing.
         delayed_cells: the cells that were started too recently to start again now.
         may_roll_back: a rollout or a resize is not final yet.
@@ -212,6 +213,7 @@ class DesiredCluster:
     token_url: str = ""
     loss_accepted_at: datetime | None = None
     loss_accepted_cell: int = FIRST_CELL
+    continues_without_erasures: bool = False
     new_cells: int = 0
     delayed_cells: frozenset[int] = frozenset()
     may_roll_back: bool = False
@@ -272,6 +274,8 @@ class DesiredCluster:
 
     def decision_about(self, loss: DataLoss) -> datetime | None:
         """Return `loss_accepted_at` if it concerns this loss. Each cell's loss needs its own decision."""
+        if loss.lacks_erasures and not self.continues_without_erasures:
+            return None
         return self.loss_accepted_at if loss.cell == self.loss_accepted_cell else None
 
 

@@ -302,6 +302,7 @@ class Cluster(OwnedByOrganization):
     requested_restarts = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     # See `DesiredCluster`. It counts only while the operation that set it is open.
     loss_accepted_at = models.DateTimeField(null=True, editable=False)
+    continues_without_erasures = models.BooleanField(default=False, db_default=False, editable=False)
     loss_accepted_cell = models.PositiveSmallIntegerField(default=1, db_default=1, editable=False)
     # See `DesiredCluster`. A cluster that is protected or not for development also needs a person's confirmation.
     sleeps_when_unused = models.BooleanField(default=False, db_default=False, editable=False)

@@ -181,7 +181,12 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
     if situation.operation is OperationKind.RESIZE or (situation.operation and row.previous_size_id):
         desired = replace(desired, is_resizing=True, gains_room=_gains_room(row))
     if situation.operation is OperationKind.CONTINUE:
-        desired = replace(desired, loss_accepted_at=row.loss_accepted_at, loss_accepted_cell=row.loss_accepted_cell)
+        desired = replace(
+            desired,
+            loss_accepted_at=row.loss_accepted_at,
+            loss_accepted_cell=row.loss_accepted_cell,
+            continues_without_erasures=row.continues_without_erasures,
+        )
     backoff = StartBackoff.from_fields(row.start_attempts, row.start_after, row.cell_starts)
     if delayed_cells := backoff.list_delayed(annotated.now):
         desired = replace(desired, delayed_cells=delayed_cells)

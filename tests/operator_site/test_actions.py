@@ -41,7 +41,7 @@ pytestmark = pytest.mark.django_db
 
 # An account has no clusters: see tests/closing. For regions, moves and recoveries, see tests/provisioning/moves.
 # For continuing without lost data, see test_data_loss.py.
-TESTED_ELSEWHERE = {"user", "region", "move", "recover", "continue"}
+TESTED_ELSEWHERE = {"user", "region", "move", "recover", "continue", "continue-without-erasures"}
 TESTED_ELSEWHERE |= {"reserve-region", "end-reservation", "confine", "lift-confinement"}
 # These start no operation. Each has the fact that it changes, with its value before and after.
 CUSTOMER_EFFECTS = {

@@ -88,7 +88,10 @@ def test_every_change_needs_its_role_and_is_strict(site, role):
         assert getattr(client, method)(f"{address}?dryRun=true").json()["field"] == "dryRun"
         if method == "post" and not re.search("/notices|/fleet-upgrades", address):  # these have their own tests
             name = address.rpartition("/")[2]
-            is_for_fleet = name in ("resize", "upgrade", "move", "recover", "continue") or "/regions/" in address
+            is_for_fleet = (
+                name in ("resize", "upgrade", "move", "recover", "continue", "continue-without-erasures")
+                or "/regions/" in address
+            )
             is_for_fleet |= name in ("reserve-region", "end-reservation", "confine", "lift-confinement")
             is_allowed = role == "fleet" or (role == "support" and not is_for_fleet)
             if name in ("close", "undo-closure"):

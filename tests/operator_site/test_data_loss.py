@@ -127,3 +127,34 @@ def test_the_team_can_restore_a_backup_instead(alice, cluster, lose):
     reconcile_until_idle(cluster)
 
     assert selectors.cluster(alice.actor, cluster.pk).phase == "healthy"
+
+
+@pytest.fixture
+def waiting(cluster, lose):
+    """A cluster whose operator has decided to continue, while no cell can tell what was erased."""
+    lose(lacks_erasures=True)
+    act("cluster_continue", cluster)
+    reconcile_now(cluster, 3)
+    return cluster
+
+
+def test_a_decision_waits_for_the_erasures_and_says_so(site, alice, browser, waiting, region):
+    assert region.calls == []
+    assert "until an intact cell tells which data was erased" in browser(alice).get(f"/clusters/{waiting.pk}").text
+    assert "Continue without the erasures" in site.get(page_of(waiting)).text
+
+
+def test_a_waiting_decision_is_carried_out_when_another_cell_answers(waiting, lose):
+    lose()
+    reconcile_until_idle(waiting)
+
+    assert waiting.operations.get(kind="continue").state == "succeeded"
+
+
+def test_an_operator_can_continue_without_the_erasures(site, alice, waiting):
+    url = reverse("admin:action_cluster_continue_without_erasures", args=[waiting.pk])
+
+    confirm(site, url, site.post(url, {"reason": "The other cell is gone too."}))
+    reconcile_until_idle(waiting)
+
+    assert selectors.cluster(alice.actor, waiting.pk).phase == "healthy"

@@ -318,7 +318,7 @@ def _make_node(
         DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes, settings.memory_size_bytes
     )
     if log_server is not None:
-        return SingleNode(folder, log_server, capacity, clock)
+        return SingleNode(folder, log_server, capacity, clock, needs_peer_erasures=settings.needs_peer_erasures)
     # Import lazily to save memory on single nodes.
     from flowplane_engine.node.cluster.node import ClusterNode  # noqa: PLC0415
 

@@ -358,9 +358,9 @@ class Node:
         else:
             self._command(f"unseal?for={number}")
 
-    def continue_after_loss(self) -> None:
+    def continue_after_loss(self, desired: DesiredCluster) -> None:
         """See `ClusterBackend`. A node refuses if the loss has changed, which the next observation shows."""
-        self._command("continue")
+        self._command("continue?without_erasures=yes" if desired.continues_without_erasures else "continue")
 
     def set_history_limit(self, mib: int) -> None:
         """Give the history its share of a disk that has grown."""

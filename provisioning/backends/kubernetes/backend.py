@@ -380,7 +380,7 @@ class KubernetesBackend:
 
     def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`. The kubelet starts the node again."""
-        self._node(desired, self._writer.acquire(desired, fencing_token), node_id).continue_after_loss()
+        self._node(desired, self._writer.acquire(desired, fencing_token), node_id).continue_after_loss(desired)
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""

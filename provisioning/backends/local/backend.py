@@ -293,7 +293,7 @@ class LocalBackend:
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            node_of(cluster.node(node_id)).continue_after_loss()
+            node_of(cluster.node(node_id)).continue_after_loss(desired)
             forget_reports(cluster.nodes())
 
     @translate_os_errors()

@@ -428,6 +428,18 @@ ACTIONS = (
         roles=(OperatorRole.FLEET,),
     ),
     OperatorAction(
+        Cluster,
+        "continue-without-erasures",
+        data_loss.continue_without_erasures,
+        title="Continue without the erasures",
+        is_destructive=True,
+        sentence="gave up the lost data and erasures of the cluster",
+        description="The cell continues without its lost data, although no intact cell can tell it what was erased. "
+        "Workers may get the jobs of erased instances, so first try to start another cell, and ask the team.",
+        is_relevant=lambda row: row.data_loss and row.data_loss.get("lacks_erasures") and _is_running(row),
+        roles=(OperatorRole.FLEET,),
+    ),
+    OperatorAction(
         Region,
         "self-test",
         _request_self_test,

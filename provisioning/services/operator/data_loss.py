@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from functools import partial
 from uuid import UUID
 
-from provisioning.domain.data_loss import DataLoss, format_second
+from provisioning.domain.data_loss import AWAITS_ERASURES, DataLoss, format_second
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.policy import Change
@@ -16,23 +17,32 @@ from tenants.actor import Actor
 _STEPS = (StepKind.CONTINUE, StepKind.AWAIT_HEALTHY, StepKind.DISCARD_PREVIOUS)
 
 
-def continue_after_loss(run: ActionRun, row: Cluster) -> None:
+def continue_after_loss(run: ActionRun, row: Cluster, *, without_erasures: bool = False) -> None:
     """Record the decision, and say what it gives up and what the alternative is."""
-    run.change(accept_loss, row)
+    run.change(accept_loss, row, without_erasures=without_erasures)
     run.notes.append(_loss_of(row).describe())
     run.notes.append("Any acknowledged work that the remaining data lacks is permanently lost.")
+    if without_erasures:
+        run.notes.append("Erased instances may run again and be shown, until an intact cell is back.")
+    elif _loss_of(row).lacks_erasures:
+        run.notes.append(AWAITS_ERASURES)
     if run.is_dry_run:
         run.notes.append(_describe_newest_backup(row))
         if row.archive_days:
             run.notes.append("The team can also restore a point in time, which may be later than the remaining data.")
 
 
-def accept_loss(*, actor: Actor, cluster_id: UUID) -> Operation:
+def continue_without_erasures(run: ActionRun, row: Cluster) -> None:
+    """Record a decision that does not wait for another cell."""
+    continue_after_loss(run, row, without_erasures=True)
+
+
+def accept_loss(*, actor: Actor, cluster_id: UUID, without_erasures: bool = False) -> Operation:
     """Request that a cluster continues from its remaining data."""
-    return apply_change(actor, cluster_id, None, Change.CONTINUE, _validate)
+    return apply_change(actor, cluster_id, None, Change.CONTINUE, partial(_validate, without_erasures=without_erasures))
 
 
-def _validate(row: Cluster) -> ValidatedChange:
+def _validate(row: Cluster, *, without_erasures: bool) -> ValidatedChange:
     loss = _loss_of(row)
     changes = {
         "empty_nodes": [None, ", ".join(map(str, loss.empty_nodes))],
@@ -43,7 +53,11 @@ def _validate(row: Cluster) -> ValidatedChange:
         changes["complete_until"] = [None, loss.complete_until.isoformat()]
         # The engine's clock may be ahead of the database's.
         accepted_at = max(accepted_at, loss.complete_until)
-    fields = {"loss_accepted_at": accepted_at, "loss_accepted_cell": loss.cell}
+    fields = {
+        "loss_accepted_at": accepted_at,
+        "loss_accepted_cell": loss.cell,
+        "continues_without_erasures": without_erasures,
+    }
     return ValidatedChange(OperationKind.CONTINUE, fields, changes, _STEPS)
 
 

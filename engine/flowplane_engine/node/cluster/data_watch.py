@@ -42,12 +42,15 @@ class DataWatch:
         cells: OtherCells,
         *,
         requires_data: bool,
+        needs_peer_erasures: bool,
     ) -> None:
         self._folder = folder
         self._replicas = replicas
         self._peers = peers
         self._requires_data = requires_data
-        self.decision = LossDecision(folder, cells, self.find_loss, self._save_memory)
+        self.decision = LossDecision(
+            folder, cells, self.find_loss, self._save_memory, needs_peer_erasures=needs_peer_erasures
+        )
         self._known_survivors: set[int] = set()
         self._stored_at = 0
         self._complete_until = 0

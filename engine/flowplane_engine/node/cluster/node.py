@@ -6,7 +6,6 @@ import asyncio
 import logging
 import secrets
 import time
-from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
@@ -98,7 +97,14 @@ class ClusterNode(Node):
         self._keepalive = Keepalive(self._token, self._connection, idling, self._has_loaded_states)
         self._peers = Peers()
         self._rebuild = RebuildWatch(Rebuilds(folder.path, settings.disk_reserve_bytes), self._link)
-        self._data = DataWatch(folder, replicas.values(), self._peers, self.cells, requires_data=settings.requires_data)
+        self._data = DataWatch(
+            folder,
+            replicas.values(),
+            self._peers,
+            self.cells,
+            requires_data=settings.requires_data,
+            needs_peer_erasures=settings.needs_peer_erasures,
+        )
         if self._link.lacks_log:
             self._data.note_missing_log()
         creates_logs = layout.has_log_server and not settings.requires_data
@@ -209,10 +215,7 @@ class ClusterNode(Node):
 
     def describe_loss(self) -> dict[str, object] | None:
         """See `Node`."""
-        loss = self._data.find_loss()
-        if loss is None:
-            return None
-        return asdict(loss)
+        return self._data.decision.describe_loss()
 
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import logging
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.management_server import NOT_READY, json_response
+from flowplane_engine.node.management_server import NOT_READY, json_response, refuse_parameter
 from flowplane_engine.node.partitions.peer_erasures import PeerErasures
 from flowplane_engine.storage.continuation import Continuation
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -65,8 +65,11 @@ class LossDecision:
         cells: OtherCells,
         find_loss: Callable[[], DataLoss | None],
         save_memory: Callable[[], None] = lambda: None,
+        *,
+        needs_peer_erasures: bool,
     ) -> None:
         """`save_memory` stores what only this process has. It may raise `OSError`."""
+        self._needs_peer_erasures = needs_peer_erasures
         self._folder = folder
         self._cells = cells
         self._erasures = PeerErasures(cells, folder.path)
@@ -75,14 +78,23 @@ class LossDecision:
         self._continuation = Continuation(folder.path)
         self._is_decided = False
 
+    def describe_loss(self) -> dict[str, object] | None:
+        """Return the member `data_loss` of the node's status."""
+        if (loss := self._find_loss()) is None:
+            return None
+        lacks_erasures = self._needs_peer_erasures and not self._erasures.list_intact_nodes()
+        return asdict(loss) | {"lacks_erasures": lacks_erasures}
+
     def exit_if_decided(self) -> None:
         """Raise `CannotRun` once a person has decided to continue."""
         if self._is_decided:
             message = "Start this node again. The cluster then continues without the lost data."
             raise CannotRun(Problem.CONTINUING, message)
 
-    async def decide_to_continue(self, _: Query) -> HttpResponse:
+    async def decide_to_continue(self, query: Query) -> HttpResponse:
         """Answer `POST /continue`."""
+        if (without_erasures := query.get("without_erasures", "no")) not in ("yes", "no"):
+            raise refuse_parameter("without_erasures")
         node_id = self._folder.layout.cluster_node_id
         if self._is_decided or self._continuation.is_prepared:
             return json_response({"node_id": node_id})
@@ -91,7 +103,9 @@ class LossDecision:
         if loss.next_node != node_id:
             return json_response({"error": _explain_refusal(loss), "node_id": loss.next_node}, HTTPStatus.CONFLICT)
         try:
-            await self._erasures.fetch()
+            has_erasures = await self._erasures.fetch() or not self._needs_peer_erasures
+            if not has_erasures and without_erasures == "no":
+                return json_response({"error": "erasures_unknown", "node_id": node_id}, HTTPStatus.CONFLICT)
             if self._find_loss() != loss:
                 return NOT_READY
             self._save_memory()

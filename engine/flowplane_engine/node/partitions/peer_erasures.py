@@ -35,23 +35,30 @@ class PeerErasures:
         self._data = data
         cells.serve(_TOPIC, self._read_own)
 
-    async def fetch(self) -> None:
-        """Store what all reachable nodes know, since any one of them may have older data too.
+    def list_intact_nodes(self) -> set[int]:
+        """Return the reachable nodes whose cells have lost nothing, and so have all erasures."""
+        return {node_id for node_id, report in self._cells.reports.items() if report.is_ready}
+
+    async def fetch(self) -> bool:
+        """Store what all reachable nodes know, and return whether one of an intact cell has answered.
 
         Raises:
             Unavailable: a linked node has not answered. If that lasts, its link ends.
             OSError: nothing was stored.
         """
-        answers = await asyncio.gather(*map(self._ask, list(self._cells.reports)))
-        erasures = {it.id: it for answer in answers for it in decode_erasures(answer) if it.is_of_cluster}
+        node_ids = list(self._cells.reports)
+        intact = self.list_intact_nodes()
+        answers = await asyncio.gather(*map(self._ask, node_ids))
+        erasures = {it.id: it for answer in answers for it in decode_erasures(answer or b"") if it.is_of_cluster}
         logger.info("erasures_fetched count=%d unreachable_cells=%s", len(erasures), self._cells.list_unreachable())
         if erasures:
             write_privately(self._data / PEER_ERASURES, msgspec.json.encode(list(erasures.values())))
+        return any(it in intact and answer is not None for it, answer in zip(node_ids, answers, strict=True))
 
-    async def _ask(self, node_id: int) -> bytes:
+    async def _ask(self, node_id: int) -> bytes | None:
         with suppress(NotLeader):
             return await self._cells.ask_node(node_id, _TOPIC, b"", _RESPONSE_SECONDS)
-        return b""
+        return None
 
     async def _read_own(self, _: bytes) -> bytes:
         return read_unless_lost(self._data / f"{Section.ERASURES}.json")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.paging.page_rows import PagesFailed
@@ -37,7 +36,15 @@ _CHECK_POLL_SECONDS: Final = 0.05
 class SingleNode(Node):
     """A node without peers, with its own log server."""
 
-    def __init__(self, folder: DataFolder, server: PrivateLogServer, capacity: Capacity, clock: EngineClock) -> None:
+    def __init__(
+        self,
+        folder: DataFolder,
+        server: PrivateLogServer,
+        capacity: Capacity,
+        clock: EngineClock,
+        *,
+        needs_peer_erasures: bool = False,
+    ) -> None:
         """Keep the partitions in a folder that this node has opened."""
         self._logs = PrivateLogs(server, folder.last_positions)
         replicas = {partition: Replica(log, folder, clock, capacity) for partition, log in self._logs.logs.items()}
@@ -45,7 +52,7 @@ class SingleNode(Node):
         self._problem: Problem | None = None
         self._has_read_logs = False
         self._lacks_data = (folder.path / FOUND_EMPTY_FILE).exists() and not any(folder.last_positions.values())
-        self._decision = LossDecision(folder, self.cells, self._find_loss)
+        self._decision = LossDecision(folder, self.cells, self._find_loss, needs_peer_erasures=needs_peer_erasures)
         self.growth.aim_for(max(replicas))
 
     @property
@@ -71,10 +78,7 @@ class SingleNode(Node):
 
     def describe_loss(self) -> dict[str, object] | None:
         """See `Node`."""
-        loss = self._find_loss()
-        if loss is None:
-            return None
-        return asdict(loss)
+        return self._decision.describe_loss()
 
     def _find_loss(self) -> DataLoss | None:
         if self.data_check is not DataCheck.FAILED:

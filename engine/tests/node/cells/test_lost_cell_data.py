@@ -12,15 +12,17 @@ from tests.node.cells.cells import Cells
 from tests.node.cluster.lost_disks import ask_to_continue, decide_to_continue, wait_for_refusal
 from tests.node.process import has_unhandled_failure
 from tests.view.client import ViewClient
+from tests.view.programs import CRASHING_VIEW
 from tests.view.shared_settings.parts import CellClient
 
 pytestmark = pytest.mark.faults
 
 MAX_SKIPPED_KEYS = 10**10
-CRASHING_VIEW = """
+SILENT_ABOUT_ERASURES = """
+import asyncio
 from flowplane_engine.__main__ import main
-from flowplane_engine.protocol import messages
-messages.MODULE = "missing"
+from flowplane_engine.node.partitions.peer_erasures import PeerErasures
+PeerErasures._read_own = lambda *_: asyncio.Event().wait()
 main()
 """
 RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
@@ -153,17 +155,35 @@ def test_an_older_copy_needs_neither_its_view_nor_another_cell_to_withhold_only_
         assert cluster.nodes[1].status()["view"] != "current"
 
 
-def test_a_first_cell_that_has_continued_alone_gets_its_erasures_back(tmp_path):
+def test_a_first_cell_continues_alone_only_if_a_person_insists_and_later_gets_its_erasures_back(tmp_path):
     with Cells(tmp_path, "--view", "yes") as cluster:
         kept = erase_after_copy(cluster, 1)
         wait_for_refusal(cluster.cell(1), next_node=0)
         cluster.kill_cell(2)
-        assert decide_to_continue(cluster, 0)["unreachable_cells"] == [2]
+        assert cluster.nodes[0].status()["data_loss"]["lacks_erasures"]
+        assert ask_to_continue(cluster.nodes[0]) == (409, {"error": "erasures_unknown", "node_id": 0})
+        assert ask_to_continue(cluster.nodes[0], "?without_erasures=perhaps")[0] == 400
+        assert decide_to_continue(cluster, 0, "?without_erasures=yes")["unreachable_cells"] == [2]
 
         cluster.start(0, 1)
 
         with CellClient(cluster.nodes[0].port, retries=True) as client:
             cluster.wait_until(lambda: client.keys() == [kept])
+
+
+def test_no_decision_is_stored_while_another_cell_is_slow_to_send_its_erasures(tmp_path):
+    with Cells(tmp_path) as cluster:
+        cluster.deploy()
+        cluster.create_on(2)
+        cluster.kill_cell(1)
+        cluster.start(0, program=("-c", SILENT_ABOUT_ERASURES))
+        lose_folders(cluster, 2)
+        wait_for_refusal(cluster.cell(2), next_node=1)
+
+        answers = [ask_to_continue(cluster.nodes[1]) for _ in range(2)]
+
+        assert answers == [(503, {"error": "not_ready"})] * 2
+        assert "another cell has not sent its erasures" in cluster.nodes[1].errors
 
 
 def test_a_first_cell_from_before_a_growth_continues_with_the_added_cell(tmp_path):

@@ -32,14 +32,14 @@ def wait_for_refusal(cluster, next_node):
     return [cluster.wait_until(lambda node=node: refuses(node)) for node in cluster.nodes.values()][-1]
 
 
-def ask_to_continue(node):
-    status, body = node.request("/continue", "POST")
+def ask_to_continue(node, query=""):
+    status, body = node.request(f"/continue{query}", "POST")
     return status, json.loads(body)
 
 
-def decide_to_continue(cluster, node_id):
+def decide_to_continue(cluster, node_id, query=""):
     def ask():
-        status, answer = ask_to_continue(cluster.nodes[node_id])
+        status, answer = ask_to_continue(cluster.nodes[node_id], query)
         return status == 200 and answer
 
     answer = cluster.wait_until(ask)
