@@ -67,6 +67,8 @@ _IDLE_REPORT_SECONDS: Final = 5.0
 RESPONSE_SECONDS: Final = 10.0
 _REPORTED_CHANGES: Final = ("exports", "rebuild", "connectors", "monitors")
 _SILENCE_SECONDS: Final = 120.0
+# An erasure rewrites the view's files, during which the view is silent.
+_MIN_REWRITTEN_BYTES_PER_SECOND: Final = 16 * 1024 * 1024
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 
 
@@ -387,7 +389,7 @@ class ViewChild:
         while True:
             self.has_news.clear()
             self._asked_at = time.monotonic()
-            async with asyncio.timeout(_SILENCE_SECONDS):
+            async with asyncio.timeout(_SILENCE_SECONDS + self.stored.used_bytes / _MIN_REWRITTEN_BYTES_PER_SECOND):
                 progress = await self._report_once(channel)
             if self.is_dozing:
                 return

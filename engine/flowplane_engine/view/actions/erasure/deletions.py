@@ -91,5 +91,7 @@ def _merge(entries: Entries[Erasure], erasures: list[Erasure], limit: int = 0) -
         counts.update(erasure.counts)
     created_at = max(it.created_at for it in erasures)
     merged = replace(erasures[-1], roots=dict(roots[-limit:]), counts=dict(counts), created_at=created_at)
+    times = [it.created_at for it in erasures for _ in it.roots]
+    forgotten_until = max([*times[:-limit], *(it.forgotten_until for it in erasures)])
     places = frozenset(place for it in erasures for place in it.quoted_places)
-    entries.exchange({it.id for it in erasures}, replace(merged, quoted_places=places))
+    entries.exchange({it.id for it in erasures}, replace(merged, quoted_places=places, forgotten_until=forgotten_until))

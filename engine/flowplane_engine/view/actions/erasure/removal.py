@@ -36,8 +36,6 @@ SELECT name, correlation_key FROM (
 _ERASED: Final = {"summary": "Erased", "explanation": "This text quoted data that was erased.", "advice": ""}
 # An alert has only the start of a long message.
 _QUOTED_LENGTH: Final = 200
-# A larger file only loses its unused pages, because the node restarts a view that is silent for two minutes.
-_MAX_REWRITTEN_BYTES: Final = 2 * 1024**3
 _QUOTE: Final = re.compile(r"“([^”]*)”|(\w[\w@.+-]{3,}\w)")
 
 
@@ -148,16 +146,15 @@ def rewrite_file(database: sqlite3.Connection, spare_bytes: int) -> bool:
     """Write a file again, and return whether that has worked. Even `secure_delete` leaves copies of moved rows."""
     (file,) = database.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
     size = measure_bytes(database)[0]
-    is_whole = size <= _MAX_REWRITTEN_BYTES
     # One copy is temporary, and one is in the write-ahead log.
-    if is_whole and spare_bytes < 2 * size:
+    if spare_bytes < 2 * size:
         return False
     # The view's own connection would keep the temporary copy in memory.
     with closing(sqlite3.connect(file, isolation_level=None, timeout=0)) as other:
         folder = str(Path(file).parent).replace("'", "''")
         try:
             other.executescript(f"PRAGMA temp_store = FILE; PRAGMA temp_store_directory = '{folder}';")
-            other.executescript("VACUUM" if is_whole else "PRAGMA incremental_vacuum")
+            other.executescript("VACUUM")
             return not other.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]
         except sqlite3.OperationalError:
             return False

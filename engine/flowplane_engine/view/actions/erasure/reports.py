@@ -27,6 +27,10 @@ _KEY_CONFLICT: Final = (
     "A restored instance has the key of an erased one, but may come from another cluster, so it was kept. "
     "If it is the same instance, erase it again."
 )
+_FORGOTTEN: Final = (
+    "The cluster was restored to a time before deletions that it no longer remembers. "
+    "Repeat those that were made between {:%Y-%m-%d %H:%M:%S} and {:%Y-%m-%d %H:%M:%S} UTC."
+)
 _STATES: Final = ("erasing", "erased", "clean")
 
 
@@ -70,9 +74,23 @@ def describe_erasure(request: ErasureRequest, erasure: Erasure) -> schemas.Erasu
         "created_at": to_datetime(erasure.created_at),
         "erased_at": to_datetime(erasure.erased_at) if erasure.erased_at else None,
         "log_clean_at": to_datetime(clean_at),
-        "notes": [*obstacles, *shared, *([_KEY_CONFLICT] if erasure.has_key_conflict else []), _ELSEWHERE],
+        "notes": [
+            *obstacles,
+            *_describe_forgotten(request, erasure),
+            *shared,
+            *([_KEY_CONFLICT] if erasure.has_key_conflict else []),
+            _ELSEWHERE,
+        ],
     }
     return msgspec.convert(report, schemas.ErasureReport)
+
+
+def _describe_forgotten(request: ErasureRequest, erasure: Erasure) -> list[str]:
+    until = erasure.forgotten_until
+    query = "SELECT min(since) FROM undone_periods WHERE ? BETWEEN since AND until"
+    if until and (since := request.database.execute(query, (until,)).fetchone()[0]):
+        return [_FORGOTTEN.format(to_datetime(since), to_datetime(until))]
+    return []
 
 
 def list_cell_reports(request: ErasureRequest) -> CellReports:

@@ -5,7 +5,7 @@ import json
 
 import pytest
 from flowplane_engine.storage.records import StoredBatch
-from flowplane_engine.view.actions.erasure import deletions, routes
+from flowplane_engine.view.actions.erasure import deletions, removal, routes
 from flowplane_engine.view.actions.erasure.cleanings import Cleaning
 from flowplane_engine.view.actions.erasure.search import list_quoted_places
 from flowplane_engine.view.destinations.webhook.channel import Webhook
@@ -414,3 +414,27 @@ def test_a_view_that_only_has_its_files_to_rewrite_withholds_nothing_after_a_res
     scenario.restart()
 
     asyncio.run(asyncio.wait_for(scenario.view.erasures.wait_until_erased(), 5))
+
+
+@pytest.mark.parametrize(("restored_to", "is_reported"), [(1000, True), (3000, False)])
+def test_a_restore_from_before_a_forgotten_deletion_is_reported(scenario, monkeypatch, restored_to, is_reported):
+    monkeypatch.setattr(deletions, "COLLECTING_SECONDS", 0)
+    monkeypatch.setattr(deletions, "MAX_REMEMBERED", 1)
+    entries = scenario.view.erasures.entries
+    for created_at in (2000, 4000, 6000):
+        entries.put_all(
+            [replace(it, clean_at=1, created_at=min(it.created_at, created_at - 2000)) for it in entries.values()]
+        )
+        delete(scenario, run(scenario))
+        apply(scenario)
+
+    scenario.database.execute("INSERT INTO undone_periods VALUES (?, ?)", (restored_to, scenario.now))
+
+    assert ("no longer remembers" in str(scenario.ask("erasures"))) is is_reported
+
+
+@pytest.mark.parametrize(("spare_gib", "is_rewritten"), [(9, False), (10, True)])
+def test_a_file_of_five_gibibytes_is_rewritten_if_there_is_room(scenario, monkeypatch, spare_gib, is_rewritten):
+    monkeypatch.setattr(removal, "measure_bytes", lambda _: (5 * 2**30, 0))
+
+    assert removal.rewrite_file(scenario.view.events.database, spare_gib * 2**30) is is_rewritten
