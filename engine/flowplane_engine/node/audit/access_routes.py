@@ -13,7 +13,7 @@ import msgspec
 from flowplane_engine.node.management_server import declare_route, json_response, read_number, refuse_parameter
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Awaitable, Callable, Iterator
 
     from flowplane_engine.node.audit.change_journal import ChangeJournal
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _ITEM: Final = re.compile("([A-Za-z0-9_-]{1,40}):([0-9]{1,18})")
+_KEY_CHECK_SECONDS: Final = 1.0
 
 
 class AccessRoutes:
@@ -97,6 +98,13 @@ class AccessRoutes:
         if self._basic is not None:
             is_new_version = self._revocations.below_version > version
             self._server.recheck_calls(partial(self._basic.explain_revocation, is_new_version=is_new_version))
+
+    async def watch_keys(self, pause: Callable[[float], Awaitable[None]]) -> None:
+        """End the calls of withdrawn keys. As after a new version, only those with a token that is valid now stay."""
+        while self._verifier is not None and self._basic is not None:
+            await pause(_KEY_CHECK_SECONDS)
+            if self._verifier.notice_withdrawal():
+                self._server.recheck_calls(partial(self._basic.explain_revocation, is_new_version=True))
 
     async def _list_changes(self, _: Query) -> HttpResponse:
         return json_response({"items": self._journal.list_ended()})

@@ -71,9 +71,11 @@ class AccessSharing:
         self._linked = set(self._node.cells.reports)
 
     async def run(self) -> None:
-        """Run until cancelled. A single node returns at once."""
+        """Run until cancelled. A single node without tokens returns at once."""
+        work = [self._access.watch_keys(self._node.idling.pause)]
         if self.has_peers:
-            await asyncio.gather(self._tell_regularly(), self.lease.run())
+            work += [self._tell_regularly(), self.lease.run()]
+        await asyncio.gather(*work)
 
     async def _tell_regularly(self) -> None:
         told: dict[str, _Told] = {}

@@ -8,6 +8,7 @@ import grpc
 import httpx
 import pytest
 from flowplane_engine.node.audit.access_lease import LEASE_SECONDS
+from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.node.cells.cells import Cells
 from tests.node.cluster.client import wait_until
@@ -177,3 +178,28 @@ def test_a_cell_that_returns_alone_serves(tmp_path, issuer, options):
         cluster.launch(0)
 
         assert read_first_verdict(cluster.nodes[0], bearer(issuer, "c/1")) == 200
+
+
+def test_withdrawing_a_key_ends_its_streams(tmp_path, issuer, options):
+    with NodeProcess(tmp_path / "data", *options) as node:
+        request = pb.StreamActivatedJobsRequest(type="never", worker="a", timeout=1000)
+        stream = node.gateway.StreamActivatedJobs(request, metadata=bearer(issuer, "c/1"), timeout=60)
+        # This follows the stream on its connection, so the stream was admitted.
+        node.gateway.Topology(pb.TopologyRequest(), metadata=bearer(issuer, "c/1"))
+
+        issuer.keys = [make_key("second", "ES256")]
+        issuer.publish()
+
+        assert stream.code() == grpc.StatusCode.UNAUTHENTICATED
+        assert "revoked" in stream.details()
+
+
+def test_a_key_that_retires_after_a_rotation_is_no_withdrawal(issuer):
+    issuer.keys.append(make_key("second", "ES256"))
+    issuer.publish()
+    verifier = TokenVerifier(issuer.path, "c/1")
+
+    del issuer.keys[0]
+    issuer.publish()
+
+    assert not verifier.notice_withdrawal()

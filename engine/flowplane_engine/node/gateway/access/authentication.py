@@ -81,7 +81,8 @@ class TokenVerifier:
         self._revocations = revocations
         self.used_at = 0.0
         self._key_file = TokenKeyFile(key_file)
-        self._use(self._key_file.latest())
+        self._watched_keys = self._key_file.latest()
+        self._use(self._watched_keys)
 
     @property
     def checks_issuers(self) -> bool:
@@ -108,6 +109,15 @@ class TokenVerifier:
     def forget_tokens(self) -> None:
         """Check every token again at its next use."""
         self._use(self._keys)
+
+    def notice_withdrawal(self) -> bool:
+        """Return whether all keys were replaced since the last call. A planned rotation always keeps one."""
+        earlier = self._watched_keys
+        self._watched_keys = self._key_file.latest()
+        if earlier is self._watched_keys:
+            return False
+        kept = {key.thumbprint() for key in self._watched_keys.keys}
+        return kept.isdisjoint(key.thumbprint() for key in earlier.keys)
 
     def opens_only_view(self, header: str) -> bool:
         """Return whether a header has a valid token for the view alone."""
