@@ -309,6 +309,8 @@ class AttachmentFound(OwnMessage):
 
     attachment: Attachment
     now: int = 0
+    # The leader accepts links that are signed with the audience of the first token version.
+    takes_first_audience: bool = False
 
 
 class PieceTransfer(OwnMessage):

@@ -19,7 +19,7 @@ from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.records.attachment_rows import DEPLOYED_PREFIX, PIECE_BYTES, REFERENCE_MARK, Attachment
 from flowplane_engine.node.gateway import own_protocol as own
 from flowplane_engine.node.gateway.arguments import invalid_argument
-from flowplane_engine.node.gateway.calls.attachments import invalid_link, no_attachment, sign_link
+from flowplane_engine.node.gateway.calls.attachments import find_former_audience, invalid_link, no_attachment, sign_link
 from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.attachment_forms import ANY_TYPE, UploadedFile, read_files
 from flowplane_engine.node.rest.bodies import Body
@@ -236,6 +236,8 @@ async def _create_link(request: RestRequest) -> HttpResponse:
     found = await _find(request)
     attachment = found.attachment
     expires_at = min(filter(None, (found.now + duration, attachment.expires_at)))
+    if not found.takes_first_audience:
+        audience = find_former_audience(audience)
     signature = sign_link(attachment, expires_at, audience)
     url = f"{request.head.base_url}/v2{LINK_PATH}{attachment.key}-{expires_at}-{signature}"
     return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode({"url": url, "expiresAt": to_datetime(expires_at)}))

@@ -33,11 +33,13 @@ _SECONDS_FOR_MEMORY_LIMIT: Final = 20
 
 def sign_link(attachment: Attachment, expires_at: int, audience: str) -> str:
     """Return the part of a link that nobody can guess. The link is valid where tokens for the audience are."""
-    # Release 1.7.0 signed no audience, so its links count as those of the first token version.
-    signed = str(expires_at)
-    if token_version_of(audience) > 1:
-        signed = f"{expires_at}/{audience}"
+    signed = f"{expires_at}/{audience}" if audience else str(expires_at)
     return hmac.digest(attachment.link_secret, signed.encode(), "sha256").hex()
+
+
+def find_former_audience(audience: str) -> str:
+    """Return what releases before 1.9.0 sign. They leave out the audience of the first token version."""
+    return audience if token_version_of(audience) > 1 else ""
 
 
 def no_attachment(attachment_id: str) -> CommandRejected:
@@ -103,14 +105,14 @@ class AttachmentCalls:
             now = self._partition.read_ms()
             if found is None or found.missing_pieces or 0 < found.expires_at <= now:
                 raise no_attachment(request.id)
-            return AttachmentFound(found, now)
+            return AttachmentFound(found, now, takes_first_audience=True)
 
     async def _follow_link(self, link: AttachmentLink) -> AttachmentFound:
         """Refuse without waiting for the disk: in a cluster the wait writes to the log, and links need no token."""
         found = self._get(link.key)
         is_signed = found and any(
             hmac.compare_digest(sign_link(found, link.expires_at, audience), link.signature)
-            for audience in link.audiences
+            for audience in {*link.audiences, *map(find_former_audience, link.audiences)}
         )
         if not (found and is_signed and self._partition.read_ms() < link.expires_at):
             raise invalid_link()
