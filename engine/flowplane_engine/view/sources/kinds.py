@@ -10,9 +10,12 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.rejections import FULL_SUSPENSION
 from flowplane_engine.protocol.events.records import encode_record, split_events
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.rules import SOURCE_BACKOFF
+from flowplane_engine.view.sources.losses import Loss
+from flowplane_engine.view.sources.ranges import Range, subtract
 from flowplane_engine.view.sources.reader import Reader
 from flowplane_engine.view.sources.records import Unusable, to_events, to_messages
 
@@ -74,6 +77,8 @@ class MessageReader(Reader):
                     # A page of slow conditions must not hold up the view.
                     await asyncio.sleep(0)
 
+        ranges = [Range(it, self.position.offsets[it], end) for it, end in page.offsets.items()]
+        self._note_publishing(ranges)
         try:
             async with asyncio.TaskGroup() as group:
                 for _, records in groupby(page.records, lambda record: record.partition):
@@ -82,11 +87,33 @@ class MessageReader(Reader):
             # The reader tells failures apart by their kind, and logs where one came from.
             raise failures.exceptions[0] from None
         with self.position.advancing(page.offsets) as tally:
+            tally.publishing = subtract(tally.publishing, ranges)
             tally.taken_count += outcomes.count(True)
             tally.repeated_count += outcomes.count(False)
             tally.filtered_count += len(filtered)
             for record, reason in skips:
                 self._skip(record.partition, record.offset, reason)
+
+    def _note_publishing(self, ranges: list[Range]) -> None:
+        """Store which records are on their way, and report an interrupted page that the engine has forgotten."""
+        assert self.source.message is not None
+        time_to_live_ms = self.source.message.time_to_live_seconds * SECOND
+        with self.position.advancing({}) as tally:
+            # A person may have made the source pass those records, or removed their topic.
+            tally.publishing = [
+                it for it in tally.publishing if self.position.offsets.get(it.partition, it.end) < it.end
+            ]
+            if tally.publishing and self._now - tally.publishing_since >= time_to_live_ms:
+                places = "; ".join(
+                    f"offsets {it.start} to {it.end - 1} in partition {it.partition.number} of {it.partition.topic}"
+                    for it in tally.publishing
+                )
+                explanation = f"It was interrupted for longer than their time to live, at these records: {places}."
+                tally.repetition = Loss(self._now, "A Kafka source may have published messages twice", explanation)
+                tally.publishing = []
+            if not tally.publishing:
+                tally.publishing_since = self._now
+            tally.publishing = [*subtract(tally.publishing, ranges), *ranges]
 
     async def _publish(self, command: Command) -> bool:
         """Wait until the engine has a message, and return whether it is new there. Raises `Unusable`."""

@@ -48,3 +48,11 @@ def find_losses(source_id: str, loss: Loss | None, skipping: Skipping | None, no
         explanation = f"It has skipped {count_of(skipping.count, 'record')}. The latest reason: {skipping.reason}"
         advice = "Correct the sender and send the records again, or edit the source and let it go back to their time."
         yield Stall(reason, summary, explanation, advice, skipping.count, skipping.since, source_id, variant="skips")
+
+
+def find_repetition(source_id: str, repetition: Loss | None, now: int) -> Iterator[Stall]:
+    """Yield the stall of messages that the engine may have taken twice."""
+    if repetition and now - repetition.at < DAY:
+        advice = "Check their instances for duplicates. A longer time to live prevents this. The report lasts a day."
+        texts = repetition.summary, repetition.explanation, advice
+        yield Stall(Reason.LAGGING_SOURCE, *texts, 0, repetition.at, source_id, variant="repetition")

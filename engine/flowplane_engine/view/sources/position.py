@@ -48,6 +48,8 @@ class Tally(msgspec.Struct):
         missed_since: if the backup had no offsets, only those of them from this time on.
         passed: the records ahead whose messages the engine has, so that the source jumps over them.
         rewound, recovered: the records that it was told to read again, and those of them that were missed.
+        publishing, publishing_since: the records of an unfinished page, whose messages the engine may have.
+        repetition: the last time that such records were published again after their time to live.
         rewind_count: the source's own count when the offsets last followed it, or None if that is not known.
     """
 
@@ -73,6 +75,9 @@ class Tally(msgspec.Struct):
     passed: list[Range] = []
     rewound: list[Range] = []
     recovered: list[Range] = []
+    publishing: list[Range] = []
+    publishing_since: int = 0
+    repetition: Loss | None = None
     rewind_count: int | None = None
     origin: str = ""
     departures: list[Departure] = []

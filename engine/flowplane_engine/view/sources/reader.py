@@ -18,7 +18,7 @@ from flowplane_engine.view.destinations.kafka.consumer import Consumer, Edge
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.rules import SOURCE_BACKOFF
 from flowplane_engine.view.sources import schemas
-from flowplane_engine.view.sources.losses import Loss, Skipping, find_losses
+from flowplane_engine.view.sources.losses import Loss, Skipping, find_losses, find_repetition
 from flowplane_engine.view.sources.position import Position
 from flowplane_engine.view.sources.records import NO_VALUE
 from flowplane_engine.view.sources.restores import find_missed, follow_timeline
@@ -119,7 +119,8 @@ class Reader(ABC):
         ]
 
     def _find_losses(self) -> Iterator[Stall]:
-        return find_losses(self.source.id, self.position.tally.loss, self._find_skipping(), self._now)
+        yield from find_repetition(self.source.id, self.position.tally.repetition, self._now)
+        yield from find_losses(self.source.id, self.position.tally.loss, self._find_skipping(), self._now)
 
     def _find_lag(self) -> Stall | None:
         tally = self.position.tally

@@ -3,6 +3,7 @@
 import base64
 import json
 import shutil
+import time
 
 import pytest
 from flowplane_engine.view.destinations.kafka.client import Partition
@@ -16,9 +17,15 @@ from tests.node.cluster.client import wait_until
 from tests.node.process import WITHOUT_PAGING, NodeProcess
 from tests.node.rest.client import result_of
 from tests.view.client import find_view
+from tests.view.programs import with_view
 from tests.view.sources.reading import OPTIONS, SourceClient, event
 
 TRACEPARENT = f"00-{'a' * 32}-{'b' * 16}-01"
+NEVER_FINISHING_A_PAGE = """
+from flowplane_engine.view.sources.kinds import MessageReader
+publish = MessageReader._publish
+MessageReader._publish = lambda *arguments: asyncio.gather(publish(*arguments), asyncio.Event().wait())
+"""
 COUNTED = process(start("start", message("count")), service_task("counted"), end(), process_id="counting")
 
 
@@ -191,3 +198,22 @@ def test_a_source_waits_while_the_engine_is_full(tmp_path, kafka):
         for key in keys:
             node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=key))
         client.wait_for(source, state="current", taken_count=2, skipped_count=0)
+
+
+@pytest.mark.parametrize(("seconds", "is_repeated"), [(1, True), (600, False)])
+def test_a_page_that_is_repeated_after_its_time_to_live_is_reported(tmp_path, kafka, seconds, is_repeated):
+    kafka.send(topic := kafka.create_topic(), b"{}", b"{}")
+    with (
+        NodeProcess(tmp_path / "data", *OPTIONS, program=with_view(NEVER_FINISHING_A_PAGE)) as node,
+        SourceClient(node, kafka) as client,
+    ):
+        client.deploy(COUNTED)
+        source = client.add(topic, message={"name": "count", "time_to_live_seconds": seconds}, start="earliest")
+        wait_until(node.instances_started)
+        node.kill()
+        time.sleep(1)
+
+        node.start("-m", "flowplane_engine")
+
+        warnings = client.wait_for(source, state="current", taken_count=1 + is_repeated)["warnings"]
+        assert (f"offsets 0 to 1 in partition 0 of {topic}" in str(warnings)) is is_repeated
