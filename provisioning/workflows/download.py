@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from urllib.parse import quote
@@ -18,7 +18,7 @@ from django.utils import timezone
 
 from billing.documents.download import csv_response
 from billing.documents.exports import Cell
-from common.errors import ControlPlaneError, NotFound, NotPermitted
+from common.errors import ControlPlaneError, InvalidRequest, NotFound, NotPermitted
 from common.zip_stream import stream_zip
 from provisioning import selectors
 from provisioning.domain.releases import is_at_least
@@ -33,6 +33,7 @@ from tenants.scoping import scope
 from tenants.services.downloads import stream_while_permitted
 
 PAGE_ITEMS = 200
+_WHOLE_VALUES_SINCE = "1.9.0"
 # These decide what a download includes.
 _CONTENT_PERMISSIONS = frozenset({Permission.WORKFLOWS_READ, Permission.VARIABLES_READ, Permission.WORKFLOWS_WRITE})
 _LISTS = (
@@ -132,7 +133,9 @@ def _aborting_quietly() -> Iterator[None]:
 class _Reader:
     actor: Actor
     cluster: ClusterDetail
-    cut_off_values: int = 0
+    # The instance, scope and name of each value of which `instances.jsonl` has only the start.
+    large_values: list[tuple[str, str, str]] = field(default_factory=list)
+    whole_values: int = 0
     forbidden_items: int = 0
 
     def authorize(self, present: Actor) -> None:
@@ -160,6 +163,8 @@ class _Reader:
     def _list_files(self, processes: Json) -> Iterator[tuple[str, Iterable[Json]]]:
         yield "definitions", self._read_definitions(processes["items"])
         yield "instances", self._read_instances()
+        if self.large_values and is_at_least(self.cluster.situation.release, _WHOLE_VALUES_SINCE):
+            yield "large-values", self._read_large_values()
         yield from ((path, self._read_list(path)) for path in _LISTS if self._has(path))
         yield from ((path, [self._ask(path)]) for path in _SETTINGS if self._has(path))
         if self._has("monitors/any/model"):
@@ -176,7 +181,7 @@ class _Reader:
         if self._has("documents/content") and may_open:
             yield "document-parts", self._read_document_parts()
         left_out = processes["total"] - len(processes["items"])
-        counts = {"cut_off_values": self.cut_off_values, "forbidden_items": self.forbidden_items}
+        counts = {"cut_off_values": len(self.large_values) - self.whole_values, "forbidden_items": self.forbidden_items}
         yield "summary", [counts | {"processes_left_out": left_out, "view": processes["view"]}]
 
     def _read_definitions(self, processes: list[Json]) -> Iterator[Json]:
@@ -230,8 +235,16 @@ class _Reader:
                 for part in ("timeline", "variables"):
                     page = instance[part]
                     instance[part] = list(self._read_list(f"{path}/{part}")) if page["next_cursor"] else page["items"]
-                self.cut_off_values += sum(it["is_cut_off"] for it in instance["variables"])
+                cut_off = (it for it in instance["variables"] if it["is_cut_off"])
+                self.large_values += ((instance["key"], it["scope_key"], it["name"]) for it in cut_off)
                 yield instance
+
+    def _read_large_values(self) -> Iterator[Json]:
+        for key, scope_key, name in self.large_values:
+            with suppress(NotFound, InvalidRequest):  # erased meanwhile, or too large for a response
+                for variable in self._ask(f"instances/{key}/variables", {"name": name, "scope": scope_key})["items"]:
+                    self.whole_values += not variable["is_cut_off"]
+                    yield {"instance_key": key} | variable
 
     def _read_list(self, path: str, wanted: Json | None = None) -> Iterator[Json]:
         parameters = {"limit": str(PAGE_ITEMS)} if "limit" in members_of(find_read_route(path).query) else {}

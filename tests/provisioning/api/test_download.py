@@ -36,7 +36,8 @@ def test_it_has_every_page_and_an_error_breaks_it_off(cluster, view_engine, api,
     assert "e30=" in {it["content_base64"] for it in files["drafts"]}
     assert monitor in {it["monitor_id"] for it in files["monitor-models"]}
     assert process in {it["file_name"] for it in files["documents"]}
-    assert files["summary"][0]["cut_off_values"] >= 1
+    assert [it["value"] for it in files["large-values"] if it["instance_key"] == keys[1]] == [f'"{"x" * 300_000}"']
+    assert files["summary"][0]["cut_off_values"] == 0
     assert columns_with(process) == set()
 
     response = api(bob).get(address)

@@ -6,9 +6,10 @@ import json
 from typing import TYPE_CHECKING, Annotated, Any, Final, cast
 
 from flowplane_engine.languages.juel import type_of
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Spread
-from flowplane_engine.protocol.types import Page, PageQuery, about
+from flowplane_engine.protocol.types import Key, Page, PageQuery, about
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
 from flowplane_engine.view.history.former_ids import read_former_id
 from flowplane_engine.view.history.tables.rows import read_rows
@@ -21,13 +22,14 @@ from flowplane_engine.view.queries.instances import INSTANCE
 from flowplane_engine.view.queries.interventions import list_interventions
 from flowplane_engine.view.queries.listing import Listing
 from flowplane_engine.view.queries.request import ViewRequest, not_found
+from flowplane_engine.view.queries.searches.variables import SELECT_WHOLE_VALUE
 from flowplane_engine.view.queries.tokens import describe_tokens
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
 _FIRST_ELEMENTS: Final = PageQuery(limit=200)
-_FIRST_VARIABLES: Final = PageQuery(limit=50)
+_FIRST_VARIABLES: Final = 50
 # An instance is still shown while another cell hangs.
 _OTHER_CELLS_SECONDS: Final = 3.0
 _MAX_TOKENS: Final = 50
@@ -65,6 +67,8 @@ class InstanceVariableQuery(PageQuery, kw_only=True):
     """Which of an instance's variables are wanted."""
 
     search: Annotated[str, about("A part of the name, in upper or lower case.", since="1.8.0")] = ""
+    name: Annotated[str, about("The exact name. Values are then whole, also beyond 64 KiB.", since="1.9.0")] = ""
+    scope: Annotated[Key, about("The key of their scope.", since="1.9.0")] | None = None
 
 
 async def _refresh_stalls(request: ViewRequest) -> None:
@@ -89,7 +93,9 @@ async def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
         **instance,
         "stalls": [stall.describe() for stall in stalls if stall.id in own],
         "timeline": _read_timeline(request, _FIRST_ELEMENTS),
-        "variables": _read_variables(request, _FIRST_VARIABLES) if request.may(Scope.READ_VARIABLES) else None,
+        "variables": _read_variables(request, InstanceVariableQuery(limit=_FIRST_VARIABLES))
+        if request.may(Scope.READ_VARIABLES)
+        else None,
         "elements": elements,
         "taken_flows": taken_flows,
         "step_count": request.database.execute(f"SELECT count(*) {STEPS}", (request.key,)).fetchone()[0],
@@ -117,7 +123,7 @@ def list_timeline(request: ViewRequest, query: PageQuery) -> Page[schemas.Elemen
 def list_variables(request: ViewRequest, query: InstanceVariableQuery) -> Page[schemas.Variable]:
     """List an instance's variables."""
     find_instance(request)
-    return _read_variables(request, query, query.search)
+    return _read_variables(request, query)
 
 
 def find_instance(request: ViewRequest) -> schemas.Instance:
@@ -135,17 +141,30 @@ def _read_timeline(request: ViewRequest, page: PageQuery) -> Page[schemas.Elemen
     return listing.read(request.database, page, ELEMENT)
 
 
-def _read_variables(request: ViewRequest, page: PageQuery, search: str = "") -> Page[schemas.Variable]:
+def _read_variables(request: ViewRequest, query: InstanceVariableQuery) -> Page[schemas.Variable]:
     listing = Listing("variables", ("scope", "rowid"))
     listing.require("instance = ?", request.key)
-    if search:
-        listing.require("contains_text(name, ?)", search)
-    found: Page[Any] = listing.read(request.database, page, _VARIABLE)
+    listing.filter("name = ?", query.name or None)
+    listing.filter("scope = ?", query.scope)
+    if query.search:
+        listing.require("contains_text(name, ?)", query.search)
+    found: Page[Any] = listing.read(request.database, query, _VARIABLE)
+    if query.name:
+        _complete_values(request, [it for it in found["items"] if it["is_cut_off"]])
     for variable in found["items"]:
         stored_type = variable.pop("type")
         if variable.pop("is_camunda7") or stored_type:
             variable["type"] = stored_type or type_of(variable["value"].encode())
     return found
+
+
+def _complete_values(request: ViewRequest, variables: list[schemas.Variable]) -> None:
+    if len(variables) > 1:
+        raise Refused("Several large variables have this name. Ask for one, with scope or with limit=1.")
+    for variable in variables:
+        place = request.key, int(variable["scope_key"]), variable["name"]
+        variable["value"], is_cut_off = request.database.execute(SELECT_WHOLE_VALUE, place).fetchone()
+        variable["is_cut_off"] = bool(is_cut_off)
 
 
 def describe_path(rows: Iterable[Any]) -> tuple[dict[str, schemas.InstanceElement], list[str]]:

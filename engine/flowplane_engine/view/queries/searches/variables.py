@@ -52,6 +52,7 @@ _COLLECTED: Final = f"SELECT '[' || group_concat(results) || ']' FROM (SELECT re
 _VALUE: Final = f"""compact_json(CASE WHEN v.size > {MAX_VALUE_BYTES}
     THEN coalesce(({_COLLECTED}), (SELECT {select_value("l")} {_LARGE}), {STORED_TEXT}) ELSE {STORED_TEXT} END)"""
 _IS_CUT: Final = f"v.size > {MAX_VALUE_BYTES} AND NOT EXISTS (SELECT 1 {_LARGE}) AND NOT EXISTS (SELECT 1 {_PARTS})"
+SELECT_WHOLE_VALUE: Final = f"SELECT {_VALUE}, {_IS_CUT} FROM variables v WHERE (instance, scope, name) = (?, ?, ?)"
 _IS_LONG: Final = f"v.size > {PREVIEW_LENGTH} AND length(compact_json({STORED_TEXT})) > {PREVIEW_LENGTH}"
 _START: Final = INDEXED_VALUE.replace("value", "v.value")
 
