@@ -6,7 +6,7 @@ import sqlite3
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.records.events import InstanceStarted
+from flowplane_engine.core.records.events import Event, InstanceStarted
 from flowplane_engine.node.backup.contents import file_names, name_earlier_log
 from flowplane_engine.node.backup.cut import read_batches
 from flowplane_engine.protocol.history import HISTORY_COPY, ORIGINALS
@@ -53,6 +53,7 @@ def _read_history(file: Path, keys: set[int], option: str) -> Iterator[tuple[int
 def _read_log(records: Iterable[bytes], keys: set[int]) -> Iterator[tuple[int, int]]:
     with suppress(FileNotFoundError, LogDamaged, UnknownRecord):
         for _, batch in read_batches(records, 0):
-            started = {event.key for event in batch.events if isinstance(event, InstanceStarted)}
+            events: list[Event] = batch.events
+            started = {event.key for event in events if isinstance(event, InstanceStarted)}
             # The history takes the batch's time too.
             yield from ((key, batch.time) for key in started & keys)
