@@ -11,6 +11,8 @@ PASSIVE_SCOPE: Final = "passive"
 # The content is JSON with the process's `pid` and `start_time`, and with `wake_at` in seconds since 1970.
 ASLEEP_FILE: Final = "asleep"
 WAKING_FILE: Final = "waking"
+# It has this name while its wake is overdue for lack of memory.
+NO_ROOM_FILE: Final = "no-room"
 # This one is JSON too. Its `doze_seconds` is above 0 while the node may doze and sleep.
 RECORD_FILE: Final = "sleep.json"
 # The control plane leaves this file for a node that it cannot tell: JSON with the revocations' `numbers` by subject.

@@ -22,12 +22,14 @@ class ObservedSleep:
         is_used: it has had an authenticated call or a timer since its last sleep.
         has_senders: it has inbound webhooks or sender keys.
         used_since: when that use began, in seconds since 1970 by the node's clock; 0 if that is unknown.
+        lacks_room: its wake is overdue, and waits for memory in its region.
     """
 
     phase: SleepPhase | None = None
     is_used: bool = False
     has_senders: bool = False
     used_since: int = 0
+    lacks_room: bool = False
 
     @property
     def is_away(self) -> bool:

@@ -17,7 +17,8 @@ from provisioning.backends.base import CanSleep, ClusterBackend
 from provisioning.backends.engine.node import Node
 from provisioning.domain import sleep
 from provisioning.domain.enums import StepKind
-from provisioning.domain.spec import ObservedCluster
+from provisioning.domain.spec import Lifecycle, ObservedCluster
+from provisioning.errors import NoCapacity
 from provisioning.planner import Action, SleepAction, StopEngine, Wait
 from provisioning.reconciler import delays, engine_access, metering, results
 from provisioning.services import ReconcileResult
@@ -29,6 +30,7 @@ from tenants.services.revocations import list_revocations
 logger = logging.getLogger(__package__)
 
 WAKING = "The cluster is waking up."
+_NO_ROOM = "The region has no memory to wake this cluster. Suspend another cluster, or give the region more memory."
 # A fleet upgrade that nobody continues must not keep its members awake for ever.
 _WAVE_PATIENCE = timedelta(days=1)
 
@@ -42,6 +44,10 @@ def advance(
     lacks_revocation = row.audience.delivery_due_at is not None
     if policy.waiting_reason(inputs.situation) and not lacks_revocation:
         return None
+    if observed.sleep.lacks_room and inputs.desired.lifecycle is Lifecycle.RUNNING and isinstance(backend, CanSleep):
+        # The node does not hang, and a restart would take memory that the region lacks.
+        backend.wake(inputs.desired, fencing_token=row.fencing_token)
+        raise NoCapacity(_NO_ROOM, resource="memory")
     is_needed = bool(action or inputs.open_operation_id or inputs.side_operations or lacks_revocation)
     is_needed = is_needed or _is_needed_by_wave(inputs, backend, observed)
     match planner.plan_sleep(inputs.desired, observed, is_needed=is_needed):

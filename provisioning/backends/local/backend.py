@@ -39,7 +39,7 @@ from provisioning.backends.local.observing import observe_cluster
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.sealing_keys import SEALING_KEYS_DRIFT, ensure_sealing_keys, has_outdated_keys
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.backends.local.sleep import wake_node
+from provisioning.backends.local.sleep import lacks_room, wake_node
 from provisioning.backends.local.starting import EngineStarter, require_supported_layout, write_manifest
 from provisioning.backends.local.status import find_report, forget_reports
 from provisioning.backends.local.store_access import LocalStoreAccess
@@ -204,7 +204,11 @@ class LocalBackend:
         """See `CanSleep`."""
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            if (record := find_running(cluster.node(0))) is not None:
+            record = find_running(cluster.node(0))
+            if record is not None and lacks_room(cluster.node(0).data, record.process):
+                # An operator may have raised the budget.
+                refresh_ledger(self._region, self._settings)
+            elif record is not None:
                 wake_node(cluster.node(0).data, record.ports.grpc)
 
     @translate_os_errors()

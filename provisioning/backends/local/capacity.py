@@ -37,7 +37,7 @@ class _Rank(Enum):
     """Which memory a start may take."""
 
     NEW = auto()  # it leaves the room that is kept for wakes
-    SLEEPER = auto()  # it has crashed or could not wake, and may take that room
+    SLEEPER = auto()  # it has crashed, and may take that room
     CRASHED = auto()  # it never sleeps, and sleepers that have woken while it was down must not keep it down
 
 

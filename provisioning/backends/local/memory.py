@@ -17,6 +17,11 @@ def read_available_mib(root: Path = Path("/")) -> int:
     return min([int(match[1]) // 1024, *_read_group_limits(root)])
 
 
+def read_group_room_mib() -> int | None:
+    """Return what this process's cgroups leave, or None if they have no limit."""
+    return min(_read_group_limits(Path("/")), default=None)
+
+
 def _read_group_limits(root: Path) -> Iterator[int]:
     """Yield the free MiB under each cgroup limit (systemd unit, slices, container). File cache counts as free."""
     own_group = PurePath()

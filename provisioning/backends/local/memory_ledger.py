@@ -1,7 +1,8 @@
 """Publishes a region's memory reservations, from which a sleeping node decides by itself whether it may wake.
 
-The first line has the budget in MiB, and the seconds that a wake waits for room. Each further line is a cluster: the
-MiB that it holds during a restart, and then `PID:MIB` for each node. The engine's `node/sleep/waiter.py` reads that,
+The first line has the budget in MiB, the seconds after which a wake is overdue, and 1 if the memory that the machine
+has available at the wake is a limit too. Each further line is a cluster: the MiB that it holds during a restart,
+and then `PID:MIB` for each node. The engine's `node/sleep/waiter.py` reads that,
 and counts the processes that do not sleep. A region has no ledger until its first cluster falls asleep.
 """
 
@@ -9,6 +10,7 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -16,7 +18,7 @@ from pathlib import Path
 
 from provisioning.backends.local.files import exclusive_lock, read_json, write_atomically
 from provisioning.backends.local.layout import RESERVATION, ClusterFolder, RegionFolder
-from provisioning.backends.local.memory import read_available_mib
+from provisioning.backends.local.memory import read_group_room_mib
 from provisioning.backends.local.process import ProcessId
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.domain.sleep import MAX_WAKE_SECONDS
@@ -66,15 +68,17 @@ def _write_or_warn(region: RegionFolder, settings: LocalSettings) -> None:
 def _write(region: RegionFolder, settings: LocalSettings) -> None:
     nodes = list(_list_nodes(region))
     budget_mib = settings.memory_budget_mib
-    if budget_mib is None:
-        budget_mib = read_available_mib() + sum(min(mib, process.resident_mib()) for _, process, mib in nodes)
+    follows_machine = budget_mib is None
+    if follows_machine and (room_mib := read_group_room_mib()) is not None:
+        budget_mib = room_mib + sum(min(mib, process.resident_mib()) for _, process, mib in nodes)
     clusters: defaultdict[str, list[str]] = defaultdict(lambda: ["0"])
     for path in region.engines.glob(f"*/{RESERVATION}"):
         with suppress(RegionUnreachable):
             clusters[path.parent.name] = [str(read_json(path).get("memory_mib", 0))]
     for path, process, mib in nodes:
         clusters[path.relative_to(region.engines).parts[0]].append(f"{process.pid}:{mib}")
-    lines = [f"{budget_mib} {MAX_WAKE_SECONDS:.0f}", *map(" ".join, clusters.values())]
+    limits = f"{sys.maxsize if budget_mib is None else budget_mib} {MAX_WAKE_SECONDS:.0f} {follows_machine:d}"
+    lines = [limits, *map(" ".join, clusters.values())]
     write_atomically(region.memory_ledger, "\n".join(lines).encode(), mode=0o644)
 
 

@@ -7,7 +7,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from flowplane_shared.sleep import ASLEEP_FILE, RECORD_FILE, WAKING_FILE, SleepPhase
+from flowplane_shared.sleep import ASLEEP_FILE, NO_ROOM_FILE, RECORD_FILE, WAKING_FILE, SleepPhase
 from provisioning.backends.local.files import read_json
 from provisioning.backends.local.ports import LOOPBACK
 from provisioning.backends.local.process import ProcessId
@@ -30,6 +30,14 @@ def find_phase(data: Path, process: ProcessId) -> SleepPhase | None:
             if name == WAKING_FILE and abs(time.time() - (data / name).stat().st_ctime) < MAX_WAKE_SECONDS:
                 return SleepPhase.WAKING
     return None
+
+
+def lacks_room(data: Path, process: ProcessId) -> bool:
+    """Return whether the process has waited too long for the memory to wake. It keeps trying."""
+    with suppress(RegionUnreachable, LookupError, TypeError):
+        mark = read_json(data / NO_ROOM_FILE)
+        return (mark["pid"], mark["start_time"]) == (process.pid, process.start_time)
+    return False
 
 
 def may_sleep(data: Path) -> bool:

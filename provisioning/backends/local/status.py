@@ -13,7 +13,7 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, write_json
 from provisioning.backends.local.layout import NodeFolder
 from provisioning.backends.local.process import ProcessId
-from provisioning.backends.local.sleep import find_phase
+from provisioning.backends.local.sleep import find_phase, lacks_room
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.sleep import ObservedSleep
 from provisioning.errors import RegionUnreachable
@@ -42,6 +42,8 @@ def forget_reports(nodes: Iterable[NodeFolder]) -> None:
 
 def ask_for_report(node: NodeFolder, process: ProcessId) -> NodeReport:
     """Return a running node's status without waking it."""
+    if lacks_room(node.data, process):
+        return NodeReport(NodeStatus.NO_RESPONSE, sleep=ObservedSleep(lacks_room=True))
     if (phase := find_phase(node.data, process)) is None:
         report = node_of(node).report()
         # It may have fallen asleep during the request.

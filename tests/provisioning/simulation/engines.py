@@ -120,6 +120,7 @@ class Engine:
     losses: dict[int, DataLoss] = field(default_factory=dict)
     # Its region has no memory for a wake.
     lacks_room: bool = False
+    reports_lack_of_room: bool = False
     has_work: bool = False
     wakes: int = 0
 
@@ -222,7 +223,7 @@ class Engine:
         if sleep.is_away:
             return report_of_sleeper(sleep.phase)
         if status is NodeStatus.NO_RESPONSE:
-            return NodeReport(status)
+            return NodeReport(status, sleep=ObservedSleep(lacks_room=self.lacks_room and self.reports_lack_of_room))
         partitions = node.settings.size.partitions // node.settings.size.cells
         serves = self._has_majority(node_id)
         is_live = supports(node.release, Feature.LIVE_REVOCATION)

@@ -187,3 +187,14 @@ def test_an_undo_with_nothing_to_do_succeeds_only_after_the_wake(world, judge):
     world.run(60, until=lambda: not world.list_open_operations())
 
     assert world.engine.serves
+
+
+def test_a_node_that_waits_for_room_is_reported_and_not_restarted(world, judge):
+    engine = world.engine
+    engine.lacks_room = engine.reports_lack_of_room = True
+    world.has_clients = True
+
+    world.run(HOUR / 2)
+
+    assert (world.shown.phase, world.row.is_announced_unhealthy, engine.nodes[0].starts) == ("unhealthy", True, 1)
+    assert "no memory to wake" in str(world.row.conditions)

@@ -166,7 +166,6 @@ class Dozer:
             self._hold(schedule.DOZE_MINUTES)
         if not self._is_watching:
             self._is_watching = True
-            self.parts.view.may_doze = True
             self.parts.view.intercept = self._intercept
             self.parts.view.on_workers = self._note_workers
             node.idling.listeners.append(self._follow_idling)
@@ -237,6 +236,7 @@ class Dozer:
                 replica.listeners.append(self._follow_log)
         if not self.is_dozing:
             logger.info("doze_ended")
+            self.parts.view.expect_start()
             self._hold(1)
             self._answers.forget()
             self._child.earlier_visits = self.visits.list_all()

@@ -14,11 +14,12 @@ from flowplane_engine import __version__
 from flowplane_engine.support.children import python_command
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import write_durably
-from flowplane_shared.sleep import ASLEEP_FILE, WAKING_FILE
+from flowplane_shared.sleep import ASLEEP_FILE, NO_ROOM_FILE, WAKING_FILE
 
 if TYPE_CHECKING:
     from flowplane_engine.storage.folder import DataFolder
 
+_MARKS: Final = (ASLEEP_FILE, WAKING_FILE, NO_ROOM_FILE)
 _LISTENER: Final = "FLOWPLANE_SLEEP_LISTENER"
 _RELEASE: Final = "FLOWPLANE_SLEEP_RELEASE"
 # Its position in /proc/PID/stat, after the name.
@@ -41,7 +42,7 @@ def mark_asleep(data: Path, wake_at: int) -> None:
 
 def delete_marks(data: Path) -> None:
     """Tell observers to ask the node itself."""
-    for name in (ASLEEP_FILE, WAKING_FILE):
+    for name in _MARKS:
         with suppress(OSError):
             (data / name).unlink()
 
@@ -52,7 +53,7 @@ def become_waiter(bedtime: Bedtime, folder: DataFolder, memory_ledger: str) -> N
         os.set_inheritable(descriptor, True)
     waiter = [sys.executable, "-I", "-S", str(Path(__file__).with_name("waiter.py"))]
     numbers = ",".join(map(str, (bedtime.wake_at, bedtime.listener, *folder.locks)))
-    files = [str(folder.path / ASLEEP_FILE), str(folder.path / WAKING_FILE), memory_ledger]
+    files = [*(str(folder.path / name) for name in _MARKS), memory_ledger]
     engine = [*python_command("flowplane_engine"), *sys.argv[1:]]
     environment = os.environ | {_LISTENER: str(bedtime.listener), _RELEASE: __version__}
     os.execve(sys.executable, [*waiter, numbers, *files, *engine], environment)  # noqa: S606 - our own program

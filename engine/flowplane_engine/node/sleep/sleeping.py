@@ -96,6 +96,7 @@ class Sleeper:
         self._server.resume_accepting()
         handover.delete_marks(self._settings.data)
         if self._record.is_asleep and not self._is_closed.is_set():
+            self._dozer.parts.view.expect_start()
             self._note_wake()
         await asyncio.gather(self._dozer.run(), self._reopen())
 

@@ -14,12 +14,11 @@ _CHECK_SECONDS = 30.0
 _RETRY_SECONDS = 1.0
 _LOCK_SECONDS = 5.0
 _LOCK_RETRY_SECONDS = 0.02
-_LACKS_RESOURCES_EXIT = 17
 
 
 def main() -> None:
     """Wait, and become the engine. `handover.become_waiter` writes the arguments."""
-    numbers, asleep_file, waking_file, ledger_file, *engine = sys.argv[1:]
+    numbers, asleep_file, waking_file, no_room_file, ledger_file, *engine = sys.argv[1:]
     wake_at, listener, *locks = map(int, numbers.split(","))
     steady_wake_at = time.monotonic() + wake_at - time.time()
     clients = select.poll()
@@ -27,23 +26,24 @@ def main() -> None:
     while (seconds := min(wake_at - time.time(), steady_wake_at - time.monotonic(), _CHECK_SECONDS)) > 0:
         if clients.poll(1000 * seconds):
             break
-    _mark_waking(asleep_file, waking_file)
-    _wait_for_memory(ledger_file)
+    _rename_mark(asleep_file, waking_file)
+    _wait_for_memory(ledger_file, waking_file, no_room_file)
+    _rename_mark(no_room_file, waking_file)
     # The engine takes them again.
     for lock in locks:
         posix.close(lock)
     posix.execv(engine[0], engine)
 
 
-def _mark_waking(asleep_file: str, waking_file: str) -> None:
+def _rename_mark(file: str, new_file: str) -> None:
     try:
-        posix.rename(asleep_file, waking_file)
+        posix.rename(file, new_file)
     except OSError:
-        # The control plane has renamed it already.
+        # It has the new name already.
         return
 
 
-def _wait_for_memory(ledger_file: str) -> None:
+def _wait_for_memory(ledger_file: str, waking_file: str, no_room_file: str) -> None:
     """Return with the ledger's lock, which `exec` releases just when others begin to count this process as awake.
 
     `provisioning/backends/local/memory_ledger.py` describes the file. Without a readable one, nothing limits a wake.
@@ -53,13 +53,14 @@ def _wait_for_memory(ledger_file: str) -> None:
         while ledger_file:
             lock = _lock(f"{ledger_file}.lock")
             limits, *clusters = _read(ledger_file).splitlines()
-            budget_mib, patience_seconds = map(int, limits.split())
+            budget_mib, patience_seconds, follows_machine = map(int, limits.split())
+            if follows_machine:
+                budget_mib = min(budget_mib, _measure_machine_mib(clusters))
             if sum(map(_count_mib, clusters)) <= budget_mib:
                 return
             posix.close(lock)
             if time.monotonic() - began_at >= patience_seconds:
-                sys.stderr.write("flowplane-engine: The region has no memory for this wake. [lacks_resources]\n")
-                sys.exit(_LACKS_RESOURCES_EXIT)
+                _rename_mark(waking_file, no_room_file)
             time.sleep(_RETRY_SECONDS)
     except (OSError, ValueError):
         return
@@ -85,6 +86,20 @@ def _count_mib(cluster: bytes) -> int:
     reserved_mib, *nodes = cluster.split()
     pairs = (map(int, node.split(b":")) for node in nodes)
     return max(int(reserved_mib), sum(mib for pid, mib in pairs if not _is_other_waiter(pid)))
+
+
+def _measure_machine_mib(clusters: list[bytes]) -> int:
+    """Return the memory that is available now, plus what the awake nodes already use of their reservations."""
+    nodes = (map(int, node.split(b":")) for cluster in clusters for node in cluster.split()[1:])
+    used = (min(mib, _read_mib(f"/proc/{pid}/status", b"VmRSS:")) for pid, mib in nodes if not _is_other_waiter(pid))
+    return _read_mib("/proc/meminfo", b"MemAvailable:") + sum(used)
+
+
+def _read_mib(file: str, label: bytes) -> int:
+    try:
+        return int(_read(file).partition(label)[2].split()[0]) // 1024
+    except (OSError, IndexError):
+        return 0
 
 
 def _is_other_waiter(pid: int) -> bool:

@@ -57,7 +57,6 @@ class ViewHost:
     Attributes:
         intercept: sees each client's request first, and may answer it.
         on_workers: is told regularly which workers have asked for jobs.
-        may_doze: the view may have been stopped for lack of work.
         open_calls: how many requests wait for this node's own view.
     """
 
@@ -68,7 +67,7 @@ class ViewHost:
         self.intercept: Callable[[ClientRequest], Response | None] = lambda _: None
         self.on_workers: Callable[[list[tuple[str, str]]], None] = lambda _: None
         self.open_calls = 0
-        self.may_doze = False
+        self._starts_until = 0.0
         self._node = node
         self._keeper = keeper
         self._has_view = has_view
@@ -157,20 +156,21 @@ class ViewHost:
             is_unused &= self._node.layout.cells == 1 or not first.state.catalogue.deleted
             if is_unused or not self._has_view or self._keeper.look_around().has_earlier_view:
                 return InboundResponse(HTTPStatus.NOT_FOUND, detail=NO_WEBHOOK)
-            if self.may_doze:
-                await self._wait_for_own_view()
+            await self._wait_for_own_view()
             return msgspec.msgpack.decode(await self._ask_active(request), type=InboundResponse)
         except _NO_RESPONSE:
             detail = "The cluster has not confirmed this request, which may have taken effect."
             return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail)
 
+    def expect_start(self) -> None:
+        """Give the view extra time after a doze or a sleep, because the sender that has ended it may never retry."""
+        self._starts_until = time.monotonic() + _VIEW_START_SECONDS
+
     async def _wait_for_own_view(self) -> None:
-        """Give a view that starts after a doze or a sleep extra time, because a webhook's sender may never retry."""
         child = self._keeper.child
-        deadline = time.monotonic() + _VIEW_START_SECONDS
         self._node.idling.note_work()
-        self._keeper.wake()
-        while not (child.is_running and child.stored != messages.Stored()) and time.monotonic() < deadline:
+        while time.monotonic() < self._starts_until and not (child.is_running and child.stored != messages.Stored()):
+            self._keeper.wake()
             await asyncio.sleep(_VIEW_START_POLL_SECONDS)
 
     async def read_sender_keys(self) -> KeyDigests | None:
@@ -187,6 +187,7 @@ class ViewHost:
         is_idle = [not view.is_needed and view.fitness == Fitness.CURRENT for view in election.views.values()]
         if not self._has_view or (election.active in election.views and all(is_idle)):
             return KeyDigests()
+        await self._wait_for_own_view()
         with suppress(*_NO_RESPONSE):
             if not election.has_earlier_view and any(view.is_needed for view in election.views.values()):
                 return msgspec.msgpack.decode(await self._ask_active(request), type=KeyDigests)

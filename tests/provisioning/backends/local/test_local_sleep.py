@@ -61,7 +61,7 @@ def test_a_new_cluster_leaves_room_for_a_share_of_the_sleepers_and_at_least_for_
                 backend.start(new, new.node_ids, fencing_token=1)
 
 
-def test_of_two_sleepers_with_room_for_one_the_other_fails_for_lack_of_capacity(harness, sleeper, monkeypatch):
+def test_of_two_sleepers_with_room_for_one_the_other_is_down_until_there_is_room(harness, sleeper, monkeypatch):
     monkeypatch.setattr(memory_ledger, "MAX_WAKE_SECONDS", 1)
     backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib)
     with new_cluster(harness) as second:
@@ -71,12 +71,25 @@ def test_of_two_sleepers_with_room_for_one_the_other_fails_for_lack_of_capacity(
         for desired in both:
             knock(harness, desired)
 
-        wait_until(lambda: not all(backend.observe(desired).running for desired in both))
-        refused, woken = sorted(both, key=lambda desired: backend.observe(desired).running)
+        wait_until(lambda: any(backend.observe(desired).sleep.lacks_room for desired in both))
+        woken, waiting = sorted(both, key=lambda desired: backend.observe(desired).sleep.lacks_room)
+        assert not backend.observe(waiting).available
         wait_until(lambda: is_awake(harness, woken))
-        assert "memory" in backend.observe(refused).last_exit
-        with pytest.raises(NoCapacity):
-            backend.start(replace(refused, sleeps_when_unused=True), [0], fencing_token=harness.next_token())
+        # The node is asked directly, so that nothing writes the ledger.
+        wait_until(Node(backend.reach_node(woken.cluster_id, 0)).sleep)
+        wait_until(lambda: is_awake(harness, waiting))
+
+
+def test_without_a_budget_a_wake_needs_memory_that_the_machine_has_now(harness, sleeper):
+    ledger = harness.region.memory_ledger
+    pid = find_running(harness.region.cluster(sleeper.cluster_id).node(0)).process.pid
+    ledger.write_text(f"{2**60} 0 1\n0 {pid}:{2**40}")
+    knock(harness, sleeper)
+    wait_until(lambda: harness.backend.observe(sleeper).sleep.lacks_room)
+
+    harness.with_settings(memory_budget_mib=None).wake(sleeper, fencing_token=harness.next_token())
+
+    wait_until(lambda: is_awake(harness, sleeper))
 
 
 @pytest.mark.parametrize("way", ["sleep", "stop"])
