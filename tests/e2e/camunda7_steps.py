@@ -21,14 +21,38 @@ def report_on_marked_models(customer, cluster_id, text):
         assert customer.request("POST", f"{view}/deployments", body).status_code == 400
 
 
+def use_routes_of_applications(post, key, text):
+    """Move a marked instance's token to where it was, migrate it to its own version, and read all about it."""
+    marked = {f"{text}~~": {"value": text}}
+    instructions = [{"type": kind, "activityId": "work"} for kind in ("cancel", "startBeforeActivity")]
+    post(f"process-instance/{key}/modification", 204, json={"instructions": instructions, "annotation": text})
+    post(f"execution/{key}/localVariables", 204, json={"modifications": marked})
+    file_path = f"process-instance/{key}/variables/{text}~/data"
+    post(file_path, 204, files={"data": (text, text)}, data={"valueType": "File"})
+    definition = post(f"process-definition/key/{text}", 200, method="GET").json()
+    versions = dict.fromkeys(("sourceProcessDefinitionId", "targetProcessDefinitionId"), definition["id"])
+    plan = post("migration/generate", 200, json=versions | {"variables": marked}).json()
+    post("migration/execute", 204, json={"migrationPlan": plan, "processInstanceIds": [key]})
+    post("message", 204, json={"messageName": text, "all": True, "processVariables": marked})
+    post(f"process-definition/key/{text}/tenant-id/{text}/submit-form", 404, json={"variables": marked})
+    resources = f"deployment/{definition['deploymentId']}/resources"
+    for path in (file_path, resources, f"deployment?name={text}", f"process-instance/{key}/activity-instances"):
+        assert text in post(path, 200, method="GET").text
+    post(f"process-definition/key/{text}/startForm", 200, method="GET")
+    for kind in ("task", "incident", "external-task-log"):
+        post(f"history/{kind}?processInstanceId={key}", 200, method="GET")
+
+
 def run_marked_model(customer, cluster_id, variables, text):
     """Work with HTTP Basic. The instance ends and has no incident, because the canary test counts both."""
     view = f"/clusters/{cluster_id}/view"
 
-    def post(path, status, password=variables["ZEEBE_CLIENT_SECRET"], **content):
+    def post(path, status, password=variables["ZEEBE_CLIENT_SECRET"], method="POST", **content):
         url = f"{variables['ZEEBE_REST_ADDRESS'].rstrip('/')}/engine-rest/{path}"
         login = variables["ZEEBE_CLIENT_ID"], password
-        response = requests.post(url, auth=login, verify=variables["REQUESTS_CA_BUNDLE"], timeout=60, **content)
+        response = requests.request(
+            method, url, auth=login, verify=variables["REQUESTS_CA_BUNDLE"], timeout=60, **content
+        )
         assert response.status_code == status, response.text
         return response
 
@@ -49,6 +73,7 @@ def run_marked_model(customer, cluster_id, variables, text):
     assert "POST /user/{id}/unlock" in customer.page(f"{view}/unsupported-calls")
     typed = {text: {"type": "Object", "value": json.dumps([text]), "valueInfo": {"objectTypeName": text}}}
     key = post(f"process-definition/key/{text}/start", 200, json={"businessKey": text, "variables": typed}).json()["id"]
+    use_routes_of_applications(post, key, text)
     failure = {"workerId": text, "errorMessage": text, "errorDetails": text, "retries": 1, "retryTimeout": 0}
     post(f"{fetch()}/failure", 204, json=failure)
     typed |= {f"{text}~": {"type": "File", "value": b64encode(text.encode()).decode(), "valueInfo": {"filename": text}}}

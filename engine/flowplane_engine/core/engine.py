@@ -438,9 +438,13 @@ class Engine:
         choice: DialectChoice = DialectChoice.IF_REFUSED,
         *,
         author: Author | None = None,
+        tenant_id: str = "",
     ) -> list[Deployed]:
-        """Deploy files atomically. What has not changed keeps its version."""
+        """Deploy files atomically. What has not changed keeps its version. Only the first sets `tenant_id`."""
+        is_first = deployment_records.is_empty(self.state)
         deployed = self._deployments.deploy(resources, max_format, checked or {}, preview_id, choice)
+        if is_first and self.state.controls.tenant_id != tenant_id:
+            deployment_records.adopt_tenant(self._tokens, tenant_id, max_format)
         log_deployment(self._tokens, author, deployed)
         self._catcher.turns.raise_format()
         self._execution.run()
@@ -459,7 +463,9 @@ class Engine:
         deployment_records.check_record(self._tokens, details, max_format)
         deployed = []
         if models:
-            deployed = self.deploy(models, max_format, checked, choice=DialectChoice.CAMUNDA7, author=author)
+            deployed = self.deploy(
+                models, max_format, checked, choice=DialectChoice.CAMUNDA7, author=author, tenant_id=details.tenant_id
+            )
         return deployment_records.record_deployment(self._tokens, details, deployed, max_format), deployed
 
     def delete_deployment(self, key: int, unused: Collection[int], *, author: Author | None = None) -> list[int]:

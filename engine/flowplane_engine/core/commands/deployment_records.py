@@ -55,10 +55,15 @@ class DeploymentDetails(msgspec.Struct, omit_defaults=True):
     keeps_changed_only: bool = False
 
 
+def is_empty(state: State) -> bool:
+    """Return whether the next deployment counts as the cluster's first, which decides on its tenant id."""
+    return not state.catalogue.deployed and not state.deployments
+
+
 def check_tenant(state: State, tenant_id: str) -> None:
     """Raise `CommandRejected` if the cluster has models or deployments of another tenant. "" stands for none."""
     present = state.controls.tenant_id
-    if tenant_id != present and (state.catalogue.deployed or state.deployments):
+    if tenant_id != present and not is_empty(state):
         own, given = (f"the tenant-id {it!r}" if it else "no tenant-id" for it in (present, tenant_id))
         reason = f"This cluster's deployments have {own}, but this one has {given}. A cluster serves one tenant."
         advice = "Use another cluster, or first delete all deployments of this one."

@@ -49,7 +49,7 @@ def sort_files(files: Iterable[tuple[str, bytes]]) -> SortedFiles:
 
 
 async def read_deployment(cluster: Cluster, key: int, *, of_version: bool = False) -> DeploymentContents:
-    """Return a deployment, or the latest one that holds a version. Raises `Refused`."""
+    """Return a deployment, or the latest files of those that hold a version. Raises `Refused`."""
     cluster.check_release()
     return msgspec.msgpack.decode(await cluster.run(key, ReadDeployment(of_version)), type=DeploymentContents)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final
 
@@ -9,12 +10,15 @@ import msgspec
 
 from flowplane_engine.core.records.requests import DirectMessage
 from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.node.camunda7.files import discard_files
 from flowplane_engine.node.camunda7.instances import BusinessKey
 from flowplane_engine.node.camunda7.messages_to_all import send_to_all
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Cluster, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import Deliver, SendToAll, Start
 from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
+from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.server.trace_context import TRACEPARENT
 from flowplane_engine.protocol.camunda7.names import RECEIVERS_PATH
 from flowplane_engine.protocol.camunda7.variables import read_value
@@ -62,6 +66,7 @@ class _Correlation:
     def __init__(self, cluster: Cluster, body: _MessageBody, variables: bytes) -> None:
         self._cluster = cluster
         self._body = body
+        self.has_receivers = True
         self._business_key = "" if body.business_key is None else str(body.business_key)
         self._variables = variables
 
@@ -85,12 +90,12 @@ class _Correlation:
         subscriptions, processes = await self._find_receivers(_MAX_RECEIVERS + 1)
         if len(subscriptions) > _MAX_RECEIVERS:
             raise self._refuse(f"More than {_MAX_RECEIVERS:,} receivers match it. Narrow it down, or use a signal")
-        count = len(subscriptions) + len(processes)
-        if not count:
+        self.has_receivers = bool(subscriptions or processes)
+        if not self.has_receivers:
             return []
-        if count == 1 and not self._cluster.is_upgraded:
-            return await self.send_to_one()
-        self._cluster.check_release()
+        if not self._cluster.is_upgraded:
+            # A client that leaves must not stop the message halfway, since nobody would learn of that.
+            return await asyncio.shield(self._cluster.background.start(self._reach_each(subscriptions, processes)))
         body = self._body
         receivers: dict[int, list[int]] = {}
         for subscription in subscriptions:
@@ -108,14 +113,38 @@ class _Correlation:
         results = [_describe_result("Execution", "execution", it) for it in executions]
         return results + [_describe_result("ProcessDefinition", "processInstance", it) for it in instances]
 
-    async def _find_receivers(self, limit: int) -> tuple[list[Json], list[str]]:
+    async def _reach_each(self, subscriptions: list[Json], processes: list[str]) -> list[Json]:
+        """A leader of release 1.8.0 takes one receiver at a time, so an error says how far the message has come."""
+        results: list[Json] = []
+        reached = set()
+        try:
+            for subscription in subscriptions:
+                instance = subscription["instance"]
+                delivered = await self._deliver(subscription["id"])
+                if not delivered and instance not in reached:
+                    # It has moved on since the lookup, and may wait for the message again.
+                    later, _ = await self._find_receivers(1, instance)
+                    delivered = await self._deliver(later[0]["id"]) if later else []
+                reached.add(instance)
+                results += delivered
+            for process_id in processes:
+                results += await self._start(process_id)
+        except (Refused, *NODE_ERRORS) as error:
+            if not results:
+                raise
+            progress = f"{len(results)} of {len(subscriptions) + len(processes)} receivers, and perhaps one more"
+            detail = f"The message has reached only {progress}: {describe_error(error, 'message').detail}"
+            raise Refused(detail, HTTPStatus.INTERNAL_SERVER_ERROR) from None
+        return results
+
+    async def _find_receivers(self, limit: int, instance: int | None = None) -> tuple[list[Json], list[str]]:
         body = self._body
         if not await selects_tenant(self._cluster, body.tenant_id, without_tenant=body.without_tenant_id):
             return [], []
         query = {
             "eventName": body.message_name,
             "businessKey": body.business_key,
-            "processInstanceId": body.process_instance_id,
+            "processInstanceId": instance or body.process_instance_id,
             "correlationKeys": _list_conditions(body.correlation_keys),
             "localCorrelationKeys": _list_conditions(body.local_correlation_keys),
             "maxResults": limit,
@@ -182,6 +211,8 @@ async def _correlate(request: Camunda7Request) -> list[Json] | None:
         results = await correlation.send_to_all()
     else:
         results = await correlation.send_to_one()
+    if request.uploads and not correlation.has_receivers:
+        await discard_files(request.cluster.handlers, request.uploads)
     if body.result_enabled:
         return results
     return None

@@ -115,7 +115,7 @@ async def _suspend_one(request: Camunda7Request) -> None:
     await request.call("ChangeSuspension", SuspensionChange(request.key, request.read(_SuspensionBody).suspended))
 
 
-@route("PUT", "/process-instance/suspended", since=FIRST_SUSPENSIONS)
+@route("PUT", "/process-instance/suspended", since=FIRST_SUSPENSIONS, audit_name="start_repair")
 async def _suspend_many(request: Camunda7Request) -> None:
     """Each instance gets a command of its own. After an error, the same request does the rest."""
     body = request.read(_SelectionBody)
@@ -139,6 +139,8 @@ async def _select_instances(request: Camunda7Request, body: _SelectionBody) -> l
     selections = body.process_definition_id, body.process_definition_key, has_query or body.process_instance_ids
     if sum(map(bool, selections)) != 1:
         raise Refused("Give either processDefinitionId, or processDefinitionKey, or processInstanceIds and queries.")
+    if has_query or len(body.process_instance_ids) != 1:
+        require_any(request.scopes, (Scope.WRITE,))
     if has_query:
         # A query can test variables.
         require_any(request.scopes, (Scope.READ_INSTANCES,))

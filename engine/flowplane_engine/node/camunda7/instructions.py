@@ -58,14 +58,18 @@ async def add_start_instructions(
         raise Refused("A start instruction cannot cancel anything.")
     start.start_at = start.instructions.list_plain_starts()
     if not start.start_at:
+        _check_count(contents)
         request.cluster.check_release()
+
+
+def _check_count(contents: list[msgspec.Raw]) -> None:
+    if len(contents) > _MAX_INSTRUCTIONS:
+        raise Refused(f"A request has at most {_MAX_INSTRUCTIONS} instructions.")
 
 
 async def _read_instructions(
     request: Camunda7Request, contents: list[msgspec.Raw], options: SkippingBody
 ) -> Instructions:
-    if len(contents) > _MAX_INSTRUCTIONS:
-        raise Refused(f"A request has at most {_MAX_INSTRUCTIONS} instructions.")
     items = [await _read_instruction(request, read_object(bytes(content), _InstructionBody)) for content in contents]
     return Instructions(items, options.skip_custom_listeners, options.skip_io_mappings)
 
@@ -90,5 +94,6 @@ async def _read_instruction(request: Camunda7Request, body: _InstructionBody) ->
 @route("POST", "/process-instance/{id}/modification", since=FIRST_APPLICATIONS)
 async def _modify(request: Camunda7Request) -> None:
     body = request.read(_ModificationBody)
+    _check_count(body.instructions)
     request.cluster.check_release()
     await request.cluster.run(request.key, Modify(await _read_instructions(request, body.instructions, body)))

@@ -100,7 +100,7 @@ async def _validate(request: Camunda7Request) -> Json:
     return await _make_report(*await _find_versions(request.cluster, body), body.list_instructions())
 
 
-@route("POST", "/migration/execute", since=FIRST_APPLICATIONS)
+@route("POST", "/migration/execute", since=FIRST_APPLICATIONS, audit_name="start_repair")
 async def _execute(request: Camunda7Request) -> HttpResponse | None:
     """Each instance gets a command of its own, so all of them are checked before the first one migrates."""
     cluster = request.cluster
@@ -108,7 +108,6 @@ async def _execute(request: Camunda7Request) -> HttpResponse | None:
     body = request.read(_ExecutionBody)
     given = read_object(bytes(body.migration_plan), _PlanBody)
     instructions = given.list_instructions()
-    variables = await request.store(given.variables)
     source, target = await _find_versions(cluster, given)
     report = await _make_report(source, target, instructions)
     if report["instructionReports"]:
@@ -120,6 +119,7 @@ async def _execute(request: Camunda7Request) -> HttpResponse | None:
         [it.source_id for it in instructions if it.updates_trigger],
     )
     instances = await _select_instances(request, body)
+    variables = await request.store(given.variables)
     _, refusal = await _migrate_each(cluster, instances, replace(plan, is_dry_run=True), variables)
     if refusal is not None:
         refusal.detail += " No instance was migrated."
@@ -172,6 +172,8 @@ def _refuse_plan(report: Json) -> HttpResponse:
 async def _select_instances(request: Camunda7Request, body: _ExecutionBody) -> dict[int, str]:
     """Return the ids of the instances by their keys."""
     ids = list(body.process_instance_ids)
+    if len(ids) > 1 or body.process_instance_query is not None:
+        require_any(request.scopes, (Scope.WRITE,))
     if (query := body.process_instance_query) is not None:
         # A query can test variables.
         require_any(request.scopes, (Scope.READ_INSTANCES,))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
@@ -79,6 +80,7 @@ async def _download(request: Camunda7Request, *, of_task: bool, is_local: bool) 
     request.cluster.check_release()
     name = request.names[1]
     command = ReadVariables(of_task, is_local and of_task, deserializes=False, names=(name,), is_raw=True)
+    command.needs_lock = not of_task and request.scopes is not None and Scope.READ_INSTANCES not in request.scopes
     found = split(await request.cluster.run(request.key, command))
     if name not in found:
         raise Refused(f"There is no variable {name[:100]!r} here.", HTTPStatus.NOT_FOUND)
@@ -106,25 +108,35 @@ async def _upload(request: Camunda7Request, *, of_task: bool, is_local: bool) ->
     await request.cluster.run(request.key, WriteVariables(of_task, is_local), await request.store({name: file}))
 
 
+async def _after_upgrade(handle: Callable[[Camunda7Request], Awaitable[object]], request: Camunda7Request) -> object:
+    """A leader of release 1.8.0 knows no executions, and would say that this one has ended."""
+    request.cluster.check_release()
+    return await handle(request)
+
+
 def _add_routes(path: str, *, of_task: bool, is_local: bool) -> None:
+    def add(method: str, own_path: str, handle: Callable[[Camunda7Request], Awaitable[object]], **options: Any) -> None:
+        if path.startswith("/execution/"):
+            handle = partial(_after_upgrade, handle)
+            options["since"] = FIRST_APPLICATIONS
+        route.add(method, own_path, handle, **options)
+
     place: dict[str, Any] = {"of_task": of_task, "is_local": is_local}
     readers: tuple[Scope, ...] = (Scope.READ_INSTANCES,)
     writers: tuple[Scope, ...] = (Scope.WRITE_INSTANCES,)
     if of_task:
         readers += (Scope.WORK_USER_TASKS,)
         writers += (Scope.WORK_USER_TASKS,)
-    route.add("GET", path, partial(_get_all, **place), scopes=readers, parameters=("deserializeValues",))
-    route.add("GET", f"{path}/{{name}}", partial(_get_one, **place), scopes=readers, parameters=("deserializeValue",))
-    route.add("POST", path, partial(_set_several, **place), scopes=writers)
-    route.add("PUT", f"{path}/{{name}}", partial(_set_one, **place), scopes=writers)
+    add("GET", path, partial(_get_all, **place), scopes=readers, parameters=("deserializeValues",))
+    add("GET", f"{path}/{{name}}", partial(_get_one, **place), scopes=readers, parameters=("deserializeValue",))
+    add("POST", path, partial(_set_several, **place), scopes=writers)
+    add("PUT", f"{path}/{{name}}", partial(_set_one, **place), scopes=writers)
     data_path = f"{path}/{{name}}/data"
     if not of_task:
         # A fetched task names its files, but lacks their content.
         readers += (Scope.WORK_JOBS,)
-    route.add("GET", data_path, partial(_download, **place), scopes=readers, **_TRANSFER)
-    route.add(
-        "POST", data_path, partial(_upload, **place), scopes=writers, max_body_bytes=_MAX_UPLOAD_BYTES, **_TRANSFER
-    )
+    add("GET", data_path, partial(_download, **place), scopes=readers, **_TRANSFER)
+    add("POST", data_path, partial(_upload, **place), scopes=writers, max_body_bytes=_MAX_UPLOAD_BYTES, **_TRANSFER)
 
 
 _add_routes("/process-instance/{id}/variables", of_task=False, is_local=False)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from contextlib import suppress
+from functools import cache, partial
 from http import HTTPStatus
 from typing import Final
 
@@ -19,7 +20,10 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 from flowplane_engine.support.times import HOUR, MINUTE
 from flowplane_engine.view.history.follower import ViewState
+from flowplane_engine.view.history.kept_files import list_file_ids
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.shared_values import select_value
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.request import ReadSide, ViewRequest, make_cell_router
 
@@ -35,17 +39,18 @@ _USES_PATH: Final = "/file-uses"
 _FILES: Final = f"""
 SELECT key, id, size, created_at FROM attachments WHERE key > ? AND +id GLOB '{VARIABLE_PREFIX}*'
 ORDER BY key LIMIT {_AT_ONCE}"""
-# A signal or message that is kept for a suspended or paused instance has a reference that no variable has yet.
-_USES: Final = """
-WITH wanted AS (SELECT value FROM json_each(:ids))
-SELECT id, max(time) FROM (
-    SELECT r.id, coalesce(i.ended_at, :now) AS time FROM attachment_references r
-    CROSS JOIN instances i ON i.key = r.instance WHERE r.id IN wanted
-    UNION ALL SELECT id, :now FROM kept_files WHERE id IN wanted
-) GROUP BY id"""
-_RENEW_KEPT: Final = """
-UPDATE kept_files SET needed_at = ? WHERE ? OR kept_at >= (
-    SELECT min(since) FROM suspensions CROSS JOIN instances ON key = instance WHERE state = 'active')"""
+# Camunda 8's models also hold values outside of variables, such as in an unfinished output collection.
+_REFERENCES: Final = """
+SELECT r.id, i.key, i.ended_at, i.definition IN camunda7_models FROM attachment_references r
+CROSS JOIN instances i ON i.key = r.instance WHERE r.id IN (SELECT value FROM json_each(?))"""
+_VALUES: Final = f"""
+SELECT size, {select_value()} AS text FROM variables
+WHERE instance = ? AND (size > {MAX_VALUE_BYTES} OR instr(text, '{VARIABLE_PREFIX}'))"""
+_KEPT: Final = """
+SELECT kept.value FROM kept_files, json_each(ids) kept WHERE kept.value IN (SELECT value FROM json_each(?))"""
+_FORGET_KEPT: Final = """
+DELETE FROM kept_files WHERE until < ?
+    OR instance NOT NULL AND NOT EXISTS (SELECT 1 FROM instances WHERE key = instance AND ended_at IS NULL)"""
 
 cell_route = make_cell_router()
 
@@ -62,7 +67,7 @@ async def sweep_files(view: ReadSide) -> None:
 
 
 async def delete_unused_files(view: ReadSide) -> None:
-    """Delete the files that no history has, and as many of ended instances as the quota asks for. Raises `Refused`."""
+    """Delete the files that no history has, and as many past ones as the quota asks for. Raises `Refused`."""
     progress = view.follower.progress
     excess = 1 - _CROWDED_SHARE / max(progress.document_share, _CROWDED_SHARE)
     totals = "SELECT count(*) * ?1, total(size) * ?1 FROM attachments"
@@ -73,7 +78,9 @@ async def delete_unused_files(view: ReadSide) -> None:
         uses = await _ask_for_uses(view, [file_id for _, file_id, *_ in files])
         for _, file_id, size, created_at in files:
             if file_id in uses:
-                is_due = max(excess_count, excess_bytes) > 0 and uses[file_id] < progress.now - ENDED_MS
+                is_due = (
+                    max(excess_count, excess_bytes) > 0 and max(uses[file_id], created_at) < progress.now - ENDED_MS
+                )
             else:
                 is_due = created_at < progress.now - UNUSED_MS
             if is_due:
@@ -102,7 +109,23 @@ def _list_uses(view: ReadSide, ids: list[str]) -> dict[str, int]:
     """Return until when this cell's instances have used each file, without the files that its history lacks."""
     if view.follower.state is not ViewState.CURRENT:
         raise Refused("The history lacks the latest commands.", HTTPStatus.SERVICE_UNAVAILABLE)
-    progress = view.follower.progress
-    view.database.execute(_RENEW_KEPT, (progress.now, bool(progress.paused)))
-    view.database.execute("DELETE FROM kept_files WHERE needed_at < ?", (progress.now - UNUSED_MS,))
-    return dict(view.database.execute(_USES, {"ids": to_json(ids), "now": progress.now}))
+    now = view.follower.progress.now
+    database = view.database
+    list_present = cache(partial(_list_present, database))
+    uses: dict[str, int] = {}
+    for file_id, instance, ended_at, is_camunda7 in database.execute(_REFERENCES, (to_json(ids),)).fetchall():
+        present = list_present(instance) if is_camunda7 and not ended_at else None
+        is_overwritten = present is not None and file_id not in present
+        uses[file_id] = max(uses.get(file_id, 0), 0 if is_overwritten else ended_at or now)
+    database.execute(_FORGET_KEPT, (now - ENDED_MS,))
+    return uses | {file_id: now for (file_id,) in database.execute(_KEPT, (to_json(ids),))}
+
+
+def _list_present(database: sqlite3.Connection, instance: int) -> set[str] | None:
+    """Return the files in an instance's latest values, or None if one is too large for its row."""
+    ids: set[str] = set()
+    for size, text in database.execute(_VALUES, (instance,)).fetchall():
+        if size > MAX_VALUE_BYTES:
+            return None
+        ids.update(list_file_ids(text.encode()))
+    return ids

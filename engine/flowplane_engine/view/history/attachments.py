@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import json
-import re
 from typing import TYPE_CHECKING, Any, Final
 
-import msgspec
-
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK, VARIABLE_PREFIX
+from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
 from flowplane_engine.support.references import find_references
 
 if TYPE_CHECKING:
@@ -17,7 +14,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 ENCODED_MARK: Final = REFERENCE_MARK.encode()
-_FILE_ID: Final = re.compile(rf'"({VARIABLE_PREFIX}[\w:.-]+)"'.encode())
 ADD_REFERENCES: Final = "INSERT OR IGNORE INTO attachment_references SELECT ?, value FROM json_each(?)"
 
 
@@ -34,12 +30,6 @@ def find_appliers(database: sqlite3.Connection) -> dict[type[e.Event], Callable[
         database.execute("DELETE FROM attachments WHERE key = ?", (event.key,))
 
     return {e.AttachmentBegun: add, e.AttachmentDeleted: delete}
-
-
-def note_kept_files(database: sqlite3.Connection, kept: object, now: int) -> None:
-    """Note the files of signals and messages that instances get only later, perhaps after their senders' history."""
-    for file_id in set(_FILE_ID.findall(msgspec.msgpack.encode(kept))):
-        database.execute("REPLACE INTO kept_files VALUES (?1, ?2, ?2)", (file_id.decode(), now))
 
 
 def list_references(variables: bytes) -> str:

@@ -14,8 +14,7 @@ from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables import snapshot_rows as rows
 from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
 from flowplane_engine.storage.records import StoredBatch
-from flowplane_engine.view.history import deployments
-from flowplane_engine.view.history.attachments import note_kept_files
+from flowplane_engine.view.history import deployments, kept_files
 from flowplane_engine.view.history.decisions import Decisions
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.user_tasks import UserTasks
@@ -25,7 +24,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 _RESTORED_AT_ONCE: Final = 2000
-_KEPT: Final = (e.ArrivalHeld, e.ArrivalKept, e.SignalKept)
 _BEGINNINGS: Final[frozenset[type]] = frozenset(
     {
         e.JobCreated,
@@ -34,7 +32,7 @@ _BEGINNINGS: Final[frozenset[type]] = frozenset(
         e.ResourceDeleted,
         e.ElementMigrated,
         *deployments.EVENTS,
-        *_KEPT,
+        *kept_files.EVENTS,
     }
 )
 
@@ -84,8 +82,8 @@ class TasksAndDecisions:
                 self._tasks.migrate_ended(event.key)
             elif isinstance(event, deployments.EVENTS) and self._stores_resources:
                 deployments.apply_event(self._database, event)
-            elif isinstance(event, _KEPT):
-                note_kept_files(self._database, event, now)
+            elif isinstance(event, kept_files.EVENTS):
+                kept_files.apply_event(self._database, self._partition, event)
         self._tasks.apply(batches, creates_tasks=creates_tasks)
         self._database.execute("REPLACE INTO task_positions VALUES (?, ?)", (self._partition, position))
         self.position = position
@@ -106,10 +104,12 @@ class TasksAndDecisions:
             self.store_batches([StoredBatch(tables.now, created)], -1)
             yield
         elements = iter(rows.unpack(tables.instances, rows.INSTANCES))
-        note_kept_files(self._database, (tables.holds, tables.kept_signals), tables.now)
+        signals = [kept_files.ALL_DROPPED, *map(e.SignalKept, tables.kept_signals.signals)]
+        self.store_batches([StoredBatch(tables.now, [*signals, *kept_files.list_arrivals(tables.holds)])], -1)
         while (open_keys or tables.format >= OUTAGES_FORMAT) and (owners := list(islice(elements, _RESTORED_AT_ONCE))):
-            note_kept_files(self._database, [it.suspension for it in owners if it.suspension], tables.now)
-            changes = [e.ListeningChanged(it.key, it.listening) for it in owners if it.listening]
+            changes: list[e.Event] = [e.ListeningChanged(it.key, it.listening) for it in owners if it.listening]
+            for suspension in (it.suspension for it in owners if it.suspension):
+                changes += kept_files.list_arrivals(suspension.holds)
             self.store_batches([StoredBatch(tables.now, changes)], -1)
             yield
         with transaction(self._database):

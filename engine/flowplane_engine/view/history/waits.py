@@ -8,6 +8,7 @@ from flowplane_engine.core.records import events as e
 from flowplane_engine.core.records.causes import MessageReceipt
 from flowplane_engine.view.history.aggregates import Change
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
+from flowplane_engine.view.history.kept_files import ENCODED_PREFIX, note_message
 from flowplane_engine.view.history.row_buffer import WaitRow
 from flowplane_engine.view.history.tables.database import key_range
 from flowplane_engine.view.history.tables.failure_details import ADD_FAILURE_DETAILS
@@ -291,6 +292,8 @@ class Waits:
             self._execute(RENEW_TOPIC, (_cut(request.name), _cut(request.correlation_key), self._elements.now))
 
     def _publish_message(self, event: e.MessagePublished) -> None:
+        if ENCODED_PREFIX in event.variables:
+            note_message(self._execute, event)
         self._execute(
             "INSERT OR IGNORE INTO messages VALUES (?, ?, ?, 'buffered', ?, ?, NULL)",
             (event.key, _cut(event.name), _cut(event.correlation_key), self._elements.now, event.expires_at),

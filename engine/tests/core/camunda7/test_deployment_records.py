@@ -57,6 +57,16 @@ def test_the_last_deletion_frees_the_files_and_the_tenant():
     assert engine.state.controls.tenant_id == "north"
 
 
+@pytest.mark.parametrize(("is_deleted", "expected"), [(False, "north"), (True, "")])
+def test_another_interface_inherits_the_tenant_unless_its_deployment_is_the_first(is_deleted, expected):
+    engine = Engine()
+    record = deploy(engine, tenant_id="north")
+    if is_deleted:
+        engine.delete_deployment(record.key, record.versions)
+    engine.deploy(MODELS, choice=DialectChoice.CAMUNDA7)
+    assert engine.state.controls.tenant_id == expected
+
+
 def test_a_borrowed_version_goes_with_its_last_deployment():
     engine = Engine()
     (deployed,) = engine.deploy(MODELS, choice=DialectChoice.CAMUNDA7)

@@ -1,7 +1,16 @@
 """A message with `all` reaches all of its receivers or none."""
 
 import pytest
-from tests.node.camunda7.client import MESSAGE, RECEIVE, REVIEW, assert_refused, model, typed, values
+from tests.node.camunda7.client import MESSAGE, RECEIVE, REVIEW, Api, assert_refused, model, typed, values
+from tests.node.process import NodeProcess
+
+# The node believes that another one reads only the data of release 1.8.0.
+BEFORE_THE_UPGRADE = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.node.partitions.node import Node
+Node._find_format_of_cell = lambda _: 6
+main()
+"""
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
@@ -30,3 +39,16 @@ def test_one_receiver_without_room_keeps_it_from_all(ours, name):
     assert_refused(ours.send("POST", "message", json=message), 400, "Nobody has got the message.")
 
     assert ours.get("task", processDefinitionKey=name) == ours.get("incident", processInstanceId=full) == []
+
+
+@pytest.mark.faults
+def test_it_works_during_an_upgrade_while_new_routes_wait(tmp_path):
+    program = "-c", BEFORE_THE_UPGRADE
+    with NodeProcess(tmp_path, "--view", "yes", program=program) as node, Api(node.port, retries=True) as api:
+        api.deploy(model("order", RECEIVE, REVIEW))
+        instances = [api.start("order") for _ in range(2)]
+
+        api.post("message", messageName="order", all=True)
+
+        assert len(api.get("task")) == 2
+        assert_refused(api.http.get(f"execution/{instances[0]}/localVariables"), 503, "after the upgrade")

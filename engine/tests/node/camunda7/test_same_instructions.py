@@ -89,6 +89,22 @@ def test_an_instance_starts_where_it_is_told(api, process, text, options, tree, 
     assert (draw(api, started["id"]), read_values(api, started["id"])) == (tree, variables)
 
 
+@pytest.mark.parametrize(("text", "task"), [("+and +x", "x"), ("+and +y", "y"), ("+and >x", ""), ("+and +and", "")])
+def test_an_instance_starts_with_a_token_at_a_join(api, process, text, task):
+    body = {"startInstructions": instruct(text), "variables": values(log="")}
+    instance = api.post(f"process-definition/key/{process}/start", **body)["id"]
+    if task:
+        assert draw(api, instance) == f"and {task}"
+        complete(api, instance, task)
+    assert draw(api, instance) == "review"
+
+
+def test_a_start_takes_more_than_a_hundred_plain_instructions(ours, name):
+    ours.deploy(playground(name))
+    ours.post(f"process-definition/key/{name}/start", startInstructions=instruct("+x " * 101), variables=values(log=""))
+    assert ours.get("task/count", processDefinitionKey=name) == {"count": 101}
+
+
 def test_skipping_ends_with_its_request(api, instance):
     modify(api, instance, instruct("-a >a"), **SKIPS)
 

@@ -4,7 +4,7 @@ from datetime import datetime
 
 import pytest
 from tests.node.camunda7.client import REVIEW, assert_refused, external, model, new_name, step, typed, values
-from tests.node.camunda7.instructing import draw, instruct, playground, timer
+from tests.node.camunda7.instructing import SIGNAL, draw, instruct, playground, timer
 
 CONDITION = "<conditionalEventDefinition><condition>${{{}}}</condition></conditionalEventDefinition>"
 
@@ -133,6 +133,21 @@ def test_one_instance_that_cannot_migrate_keeps_all_where_they_are(api, versions
     assert_refused(response, 400, instances[-1])
     found = api.post("process-instance", processInstanceIds=instances)
     assert {it["definitionId"] for it in found} == {versions["sourceProcessDefinitionId"]}
+
+
+def test_a_migration_that_stops_halfway_says_how_far_it_has_come(ours, name):
+    """The plan's variable lets the first instance throw a signal, which ends the others after their check."""
+    wait = step("intermediateCatchEvent", "wait", content=CONDITION.format("log == 'go'"))
+    throw = step("intermediateThrowEvent", "throw", content=SIGNAL)
+    stop = f'<subProcess id="stop" triggeredByEvent="true"><startEvent id="heard">{SIGNAL}</startEvent></subProcess>'
+    versions = deploy(ours, model(name, wait, extra=stop), model(name, wait, throw, REVIEW))
+    instances = [start(ours, versions) for _ in range(60)]
+
+    response = execute(ours, plan(versions, "wait!") | {"variables": values(log="go")}, *instances)
+
+    migrated = ours.get("process-instance", processDefinitionId=versions["targetProcessDefinitionId"])
+    assert_refused(response, 500, f"At least {len(migrated)} of 60 instances were migrated.")
+    assert migrated
 
 
 def test_an_instance_of_another_version_is_refused(api, versions):

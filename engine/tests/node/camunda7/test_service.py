@@ -30,6 +30,37 @@ def with_scopes(issuer, *scopes):
     return {"authorization": f"Bearer {token}"}
 
 
+def list_journaled(node, operation):
+    entries = (json.loads(file.read_text()) for file in node.folder.glob("unaudited/*.json"))
+    return [entry for entry in entries if entry["operation"] == operation]
+
+
+def test_a_worker_reads_only_the_files_that_a_locked_task_sees(ours, issuer, name):
+    ours.deploy(model(name, external(name)))
+    instance = ours.start(name, variables={"scan": typed("File", "aGk=", filename="a")})
+    path = f"execution/{instance}/localVariables/scan/data"
+    download = partial(ours.send, "GET", path, headers=with_scopes(issuer, Scope.WORK_JOBS))
+    assert_refused(download(), 403, "instances:read")
+
+    ours.fetch(name)
+
+    assert download().content == b"hi"
+
+
+def test_a_change_of_several_instances_needs_the_scope_of_batches_and_is_journaled(ours, node, issuer, name):
+    source, target = (min(ours.deploy(model(name, external(it)))["deployedProcessDefinitions"]) for it in "ab")
+    selection = {"processInstanceIds": [ours.post(f"process-definition/{source}/start")["id"] for _ in range(2)]}
+    plan = ours.post("migration/generate", sourceProcessDefinitionId=source, targetProcessDefinitionId=target)
+    changes = {"POST migration/execute": {"migrationPlan": plan}, "PUT process-instance/suspended": {"suspended": True}}
+
+    for operation, body in changes.items():
+        send = partial(ours.send, *operation.split(), json=selection | body)
+        assert_refused(send(headers=with_scopes(issuer, Scope.WRITE_INSTANCES)), 403, "workflows:write")
+        assert send(headers=with_scopes(issuer, Scope.WRITE_INSTANCES, Scope.WRITE)).status_code == 204
+
+    assert len(list_journaled(node, "start_repair")) == 2
+
+
 def test_an_address_without_the_prefix_names_it(ours):
     response = ours.http.post(ours.url.replace("/engine-rest", "/external-task/fetchAndLock"))
     assert response.status_code == 404
@@ -172,7 +203,7 @@ def test_starts_are_metered_and_a_deletion_is_journaled(ours, node, issuer, name
     path = f"engine/default/process-definition/{definition}/"
     assert ours.send("DELETE", path, headers=with_scopes(issuer, Scope.DELETE_MODELS)).status_code == 204
 
-    (entry,) = (json.loads(file.read_text()) for file in node.folder.glob("unaudited/*.json"))
+    (entry,) = list_journaled(node, "delete_resource")
     assert (entry["client_id"], entry["operation"], entry["is_confirmed"]) == (CLIENT_ID, "delete_resource", True)
     assert ours.get("process-definition", key=name) == []
 

@@ -28,6 +28,8 @@ def test_a_form_key_finds_the_page_of_the_latest_deployment(api, name):
     assert api.send("GET", f"task/{task}/deployed-form").content == b"<new/>"
     diagram = api.send("GET", f"{path}/diagram")
     assert (diagram.content, diagram.headers["content-type"]) == (b"image", "image/png")
+    api.deploy(files["a.bpmn"], "a.bpmn")
+    assert api.send("GET", f"task/{task}/deployed-form").content == b"<new/>"
 
 
 def test_a_form_reference_finds_its_form(api, name):

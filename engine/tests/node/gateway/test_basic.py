@@ -10,6 +10,7 @@ import pytest
 from flowplane_engine.node.gateway.access import authentication, kept_tokens, token_exchange
 from flowplane_engine.node.gateway.access.basic import BasicAccess
 from flowplane_engine.node.gateway.access.revocations import Revocations
+from flowplane_engine.node.gateway.access.turns import Turns
 from flowplane_engine.node.server.http import HttpHead, HttpResponse, describe_refusal
 from flowplane_engine.protocol.refusals import Refused
 from tests.node.gateway.passwords import CLIENT_ID, SECRET, PasswordEndpoint
@@ -187,6 +188,21 @@ def test_failures_are_bounded_but_a_known_secret_still_gets_a_token(node, endpoi
 def test_short_and_long_secrets_do_not_delay_each_other(node, endpoint, monkeypatch, wrong, right):
     endpoint.secret = right
     assert ask_during_guesses(node, monkeypatch, wrong, right).status == 200
+
+
+def test_a_client_that_times_out_and_retries_keeps_its_place():
+    async def run():
+        turns = Turns(0)
+        tries = []
+        for name in ("right", "guess", "right"):
+            tries.append(asyncio.create_task(turns.acquire(name)))
+            await asyncio.sleep(0)
+            tries[0].cancel()
+        turns.release()
+        await asyncio.wait(tries[1:], return_when=asyncio.FIRST_COMPLETED)
+        return [it.done() for it in tries[1:]]
+
+    assert asyncio.run(run()) == [False, True]
 
 
 def test_an_outage_empties_the_queue(node, endpoint):

@@ -5,11 +5,14 @@ import json
 
 import pytest
 from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK, VARIABLE_PREFIX, Attachment
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.protocol.messages import Response
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.view.actions.erasure.search import list_attachment_ids
 from flowplane_engine.view.actions.file_variables import delete_unused_files
 from flowplane_engine.view.history.retention import delete_old
 from tests.languages.bpmn import build
+from tests.node.camunda7.client import REVIEW, model
 from tests.view.cells.scenario import CellScenario
 
 FILE_ID = f"{VARIABLE_PREFIX}1"
@@ -72,5 +75,22 @@ def test_a_file_waits_with_its_signal_for_a_suspended_instance(files):
     files.do(2, "suspend_instance", key)
     files.do(2, "broadcast_signal", "go", VARIABLES)
     assert files.outlasts(100 * DAY, share=1)
+    assert list_attachment_ids(files.several.views[2].database, [key]) == ([FILE_ID], [])
     files.do(2, "cancel_instance", key)
-    assert not files.outlasts(DAY)
+    files.do(2, "suspend_instance", files.do(2, "create_instance", "process").key)
+    files.drop_expired_messages()
+    assert not files.outlasts(DAY, share=1)
+
+
+def test_a_buffered_message_holds_its_file(files):
+    files.publish("later", "a", json.loads(VARIABLES), ttl=2 * DAY)
+    assert [files.outlasts(DAY, share=1), files.outlasts(2 * DAY)] == [True, False]
+
+
+def test_an_overwritten_file_makes_room_once_no_variable_has_it(files):
+    files.do(1, "deploy", [("a.bpmn", model("order", REVIEW))], 7, None, "", DialectChoice.CAMUNDA7)
+    files.settle()
+    key = files.do(2, "create_instance", "order", VARIABLES).key
+    assert files.outlasts(DAY, share=1)
+    files.do(2, "set_variables", key, b'{"scan":null}')
+    assert [files.outlasts(DAY), files.outlasts(1, share=1)] == [True, False]

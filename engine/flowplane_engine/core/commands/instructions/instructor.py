@@ -74,7 +74,7 @@ class Instructor:
                     raise refuse(_TOO_MUCH)
                 if is_new and number == 1:
                     self._starter.begin_scope(instance)
-                self._follow(instructed, instruction, first_event)
+                self._follow(instructed, instruction, first_event, instructions.items[number:] if is_new else None)
             except CommandRejected as rejection:
                 reason = f"Instruction {number} cannot be followed. {rejection.message} Nothing was changed."
                 raise CommandRejected(rejection.code, reason) from None
@@ -84,13 +84,15 @@ class Instructor:
                 tokens.instructed = None
         self._execution.run()
 
-    def _follow(self, instructed: Instructed, instruction: Instruction, first_event: int) -> None:
+    def _follow(
+        self, instructed: Instructed, instruction: Instruction, first_event: int, later: list[Instruction] | None
+    ) -> None:
         tokens = self._tokens
         instance = instructed.process_instance
         if instance.key not in tokens.state.instances:
             raise refuse("The instruction before it ends the process instance.")
         if instruction.type is not InstructionType.CANCEL:
-            self._start_token(instructed, instruction)
+            self._start_token(instructed, instruction, later)
             return
         # No step runs yet. An inclusive gateway must not continue before the next instruction replaces the token.
         cancel(tokens, instance, instruction)
@@ -99,10 +101,10 @@ class Instructor:
             check_can_end(instance)
             interrupt(tokens, [instance])
 
-    def _start_token(self, instructed: Instructed, instruction: Instruction) -> None:
+    def _start_token(self, instructed: Instructed, instruction: Instruction, later: list[Instruction] | None) -> None:
         instance = instructed.process_instance
         first_event = len(self._tokens.events)
-        target = self._starter.start(instance, instruction)
+        target = self._starter.start(instance, instruction, later)
         is_skipping = instructed.skips_listeners or instructed.skips_parameters
         is_item = target.scope is not None and target.scope.body is target
         if is_skipping and not is_item and read_facts(target.process.xml)[target.id].is_async_before:

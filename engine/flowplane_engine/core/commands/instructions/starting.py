@@ -26,6 +26,8 @@ from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.waits.catching import EventCatcher
@@ -46,8 +48,13 @@ class Starter:
         self._tokens = tokens
         self._catcher = catcher
 
-    def start(self, process_instance: ElementInstance, instruction: Instruction) -> Element:
-        """Put a token at an instruction's target, queue its first step, and return the target."""
+    def start(
+        self, process_instance: ElementInstance, instruction: Instruction, later: Sequence[Instruction] | None
+    ) -> Element:
+        """Put a token at an instruction's target, queue its first step, and return the target.
+
+        `later` has the remaining instructions of a new instance, and is None for a modification.
+        """
         target, flow = find_target(process_instance.element.process, instruction)
         if target.scope is not None and is_event_subprocess(target.scope) and target is target.scope.start:
             target = target.scope
@@ -64,7 +71,7 @@ class Starter:
         if flow is not None:
             self._take(scope, flow, flow.source.camunda7)
         elif target.behavior is Behavior.JOIN and target.camunda7 is not None:
-            self._take(scope, choose_incoming(scope, target), Settings())
+            self._take(scope, choose_incoming(scope, target, later), Settings())
         else:
             self._enter(scope, target)
         return target

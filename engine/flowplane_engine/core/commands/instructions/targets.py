@@ -13,6 +13,8 @@ from flowplane_engine.languages.bpmn.camunda7.activity_types import find_activit
 from flowplane_engine.languages.bpmn.problems import shorten
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Element, Process, SequenceFlow
@@ -69,13 +71,25 @@ def find_ancestor(process_instance: ElementInstance, target: Element) -> Element
     return process_instance
 
 
-def choose_incoming(scope: ElementInstance, gateway: Element) -> SequenceFlow:
-    """Return the flow for a token that is put at a joining gateway. Camunda 7 needs none, as it only counts tokens."""
+def choose_incoming(scope: ElementInstance, gateway: Element, later: Sequence[Instruction] | None) -> SequenceFlow:
+    """Return the flow for a token that is put at a joining gateway. Camunda 7 needs none, as it only counts tokens.
+
+    A new instance is never refused. Its token leaves the flows free that its `later` instructions can reach.
+    """
     active = scope.group_children()
     arrived = next((join.arrived_flows for join in active.get(gateway, {}).values()), ())
     missing = [flow for flow in list_incoming(gateway) if flow.index not in arrived]
     reached = find_open_flows(gateway, active)
+    for instruction in later or ():
+        element, taken = find_target(gateway.process, instruction)
+        if taken is not None and element is gateway:
+            reached.add(taken.index)
+        reached |= find_open_flows(
+            gateway, (it for it in (element, *list_scopes(element)) if it.scope is gateway.scope)
+        )
     choices = [flow for flow in missing if flow.index not in reached] or missing
+    if choices and later is not None:
+        return choices[0]
     # An inclusive gateway that no other token can reach continues at once.
     if len(choices) == 1 or (choices and gateway.upstream and not reached):
         return choices[0]

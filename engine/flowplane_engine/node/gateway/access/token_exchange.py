@@ -14,6 +14,7 @@ from urllib.parse import urlencode, urlsplit
 import msgspec
 
 from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens, hash_credentials
+from flowplane_engine.node.gateway.access.turns import Turns
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.short_requests import send_request
@@ -61,7 +62,7 @@ class _Attempts:
     def __init__(self) -> None:
         self.running: dict[str, asyncio.Task[str | _Failure]] = {}
         self.failures: dict[str, _Failure] = {}
-        self.turns = asyncio.Semaphore(TURNS_AT_ONCE)
+        self.turns = Turns(TURNS_AT_ONCE)
         self.outage_count = 0
 
     def end_turn(self, exchange: asyncio.Task[str | _Failure]) -> None:
@@ -127,9 +128,9 @@ class TokenExchange:
         return not (digest in self._tokens.by_digest or digest in attempts.running or attempts.find_failure(digest))
 
     async def _start_in_turn(self, attempts: _Attempts, digest: str, credentials: str) -> None:
-        """A client that leaves gives up its place. An outage empties the queue, since each turn would take long."""
+        """An outage empties the queue, since each turn would take long."""
         outage_count = attempts.outage_count
-        await attempts.turns.acquire()
+        await attempts.turns.acquire(digest)
         if not self._is_new(attempts, digest):
             attempts.turns.release()
         elif attempts.outage_count != outage_count:

@@ -143,6 +143,8 @@ class ReadVariables(_Command):
     of_form: bool = False
     # The values come as they are stored, without types.
     is_raw: bool = False
+    # The caller is only a worker, so it must not see more than a locked task does.
+    needs_lock: bool = False
 
 
 class WriteVariables(_Command):
@@ -195,7 +197,7 @@ class ReadTenant(_Command):
 
 
 class ReadDeployment(_Command):
-    """Asks for the `DeploymentContents` of a deployment, or of the latest one that holds a version."""
+    """Asks for the `DeploymentContents` of a deployment, or the latest files of those that hold a version."""
 
     of_version: bool
 

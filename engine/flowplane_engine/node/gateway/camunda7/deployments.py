@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 from msgspec.structs import replace
 
-from flowplane_engine.core.commands.deployment_records import find_deployment, find_holders, has_content, list_exclusive
+from flowplane_engine.core.commands.deployment_records import find_deployment, has_content, list_exclusive
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.values import select
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -36,9 +36,12 @@ async def read_deployment(partition: Partition, call: Camunda7Call, command: Rea
     """Return `DeploymentContents`."""
     async with partition.reading() as state:
         key = call.key
-        if command.of_version:
-            key = find_holders(state).get(key, key)
-        record = find_deployment(state, key)
+        if command.of_version and (holders := [it for it in state.deployments.values() if key in it.versions]):
+            # Deploying an unchanged model alone must not take the forms from its tasks.
+            latest = {file.name: file for it in holders for file in it.files if has_content(state, file)}
+            record = replace(holders[-1], files=list(latest.values()))
+        else:
+            record = find_deployment(state, key)
         files = {}
         for number, file in enumerate(record.files, 1):
             if has_content(state, file):

@@ -8,6 +8,7 @@ import msgspec
 
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.camunda7_ids import name_definition, name_execution
+from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.variables.types import visible_types
 from flowplane_engine.core.variables.values import select, visible_json
 from flowplane_engine.languages.dmn.camunda7 import list_rows
@@ -136,6 +137,9 @@ async def deliver(partition: Partition, call: Camunda7Call, command: Deliver) ->
 async def read_variables(partition: Partition, call: Camunda7Call, command: ReadVariables) -> bytes:
     """Return variables by their names."""
     scope = await _find_scope(partition, call.key, of_task=command.of_task)
+    if command.needs_lock and not _has_locked_task(scope):
+        reason = f"No task in {call.key} is locked, so reading its files needs the scope instances:read."
+        raise Refused(reason, RpcStatus.PERMISSION_DENIED)
     async with partition.reading():
         types = visible_types(scope)
         if command.of_form:
@@ -189,6 +193,11 @@ async def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) 
         raise Refused(evaluation.failure, RpcStatus.INTERNAL)
     rows = [{name: write_output(*stored) for name, stored in row.items()} for row in list_rows(evaluation)]
     return msgspec.json.encode(rows)
+
+
+def _has_locked_task(scope: ElementInstance) -> bool:
+    own = (element for element in scope.walk() if element.process_instance is scope.process_instance)
+    return any(isinstance(wait, Job) and wait.is_active for element in own for wait in element.waits)
 
 
 def _is_scope(instance: ElementInstance) -> bool:

@@ -176,8 +176,14 @@ MIGRATIONS: Final = {
         },
         statements=("CREATE INDEX versions_by_deployment ON deployment_versions (deployment)",),
     ),
-    # See `view.history.attachments.note_kept_files`.
-    83: Migration(tables={"kept_files": "(id TEXT PRIMARY KEY, kept_at INT, needed_at INT) WITHOUT ROWID"}),
+    # See `view.history.kept_files`.
+    83: Migration(
+        tables={
+            "kept_files": """(number INTEGER PRIMARY KEY, ids TEXT, instance INT, until INT, signal_partition INT,
+                sent_at INT)"""
+        },
+        statements=("CREATE INDEX kept_signals_by_time ON kept_files (signal_partition, sent_at)",),
+    ),
     60: Migration(shared_values.TABLES, statements=shared_values.STATEMENTS),
     # Each instance of a suspended tree. A row may outlast its instance's end.
     64: Migration(

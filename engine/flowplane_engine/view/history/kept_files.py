@@ -1,0 +1,62 @@
+"""Notes the File variables in messages and signals that wait, perhaps for longer than their senders' history lasts.
+
+A row of `kept_files` has a JSON list of ids, and one reason: an instance holds the event, a message is buffered until a
+time, or a partition keeps a signal. Signals are dropped by their count, so each has a row, even without files.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.records.attachment_rows import VARIABLE_PREFIX
+from flowplane_engine.view.history.attachments import ADD_REFERENCES
+from flowplane_engine.view.history.tables.rows import to_json
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable, Mapping
+
+    from flowplane_engine.core.tables.holds import Hold
+
+EVENTS: Final = (e.ArrivalHeld, e.ArrivalKept, e.SignalKept, e.SignalsDropped)
+ENCODED_PREFIX: Final = VARIABLE_PREFIX.encode()
+# This drops all of a partition's signals, because SQLite takes a negative limit for none.
+ALL_DROPPED: Final = e.SignalsDropped(-1)
+_FILE_ID: Final = re.compile(rb'"(%b[^"]+)"' % ENCODED_PREFIX)
+_DROP_SIGNALS: Final = """
+DELETE FROM kept_files WHERE number IN (
+    SELECT number FROM kept_files WHERE signal_partition = ? ORDER BY sent_at, number LIMIT ?)"""
+
+
+def list_file_ids(variables: bytes) -> list[str]:
+    """Return the ids of the files in some JSON."""
+    return [found.decode(errors="replace") for found in _FILE_ID.findall(variables)]
+
+
+def note_message(execute: Callable[..., object], event: e.MessagePublished) -> None:
+    """Keep a message's files until it expires."""
+    row = to_json(list_file_ids(event.variables)), event.expires_at
+    execute("INSERT INTO kept_files (ids, until) VALUES (?, ?)", row)
+
+
+def apply_event(database: sqlite3.Connection, partition: int, event: e.Event) -> None:
+    """Store one of the `EVENTS`."""
+    if isinstance(event, e.SignalKept):
+        row = to_json(list_file_ids(event.signal.variables)), partition, event.signal.sent_at
+        database.execute("INSERT INTO kept_files (ids, signal_partition, sent_at) VALUES (?, ?, ?)", row)
+    elif isinstance(event, e.SignalsDropped):
+        database.execute(_DROP_SIGNALS, (partition, event.count))
+    elif isinstance(event, e.ArrivalHeld | e.ArrivalKept) and (ids := list_file_ids(event.arrival.content.variables)):
+        for (instance,) in database.execute(
+            "SELECT instance FROM elements WHERE key = ?", (event.owner_key,)
+        ).fetchall():
+            database.execute("INSERT INTO kept_files (instance, ids) VALUES (?, ?)", (instance, to_json(ids)))
+            # An erasure finds the file by this, or sees that it is shared.
+            database.execute(ADD_REFERENCES, (instance, to_json(ids)))
+
+
+def list_arrivals(holds: Mapping[int, Hold]) -> list[e.Event]:
+    """Return the events for a snapshot's holds."""
+    return [e.ArrivalHeld(key, hold.owner_key, arrival) for key, hold in holds.items() for arrival in hold.arrivals]
