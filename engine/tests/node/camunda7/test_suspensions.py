@@ -1,7 +1,7 @@
 """A suspended instance keeps the messages to all receivers, which Camunda 7 loses."""
 
 import pytest
-from tests.node.camunda7.client import RECEIVE, REVIEW, model, values
+from tests.node.camunda7.client import RECEIVE, REVIEW, assert_refused, model, values
 
 
 @pytest.mark.parametrize("active_count", [0, 1])
@@ -20,3 +20,8 @@ def test_instances_that_are_suspended_by_their_definition_keep_a_message_to_all(
     ours.put("process-instance/suspended", processDefinitionId=definition, suspended=False)
     assert len(ours.ids("task", processDefinitionKey=name)) == 2 + active_count
     assert [ours.variables(it)["n"]["value"] for it in suspended] == [1, 1]
+
+
+@pytest.mark.parametrize("path", ["process-definition/key/order/suspended", "job-definition/suspended"])
+def test_the_refusal_to_suspend_a_definition_names_the_route_for_its_instances(ours, path):
+    assert_refused(ours.send("PUT", path, json={"suspended": True}), 501, "PUT /process-instance/suspended")
