@@ -143,7 +143,8 @@ def stage(cluster: str, source: str, tenant: str | None, keys: tuple[str, ...], 
         common.confirm("This suspends the application in the source. Are it and its workers stopped?")
     report = handover.stage(Selection(tenant, keys), _read_ids(leave))
     next_step = " Next: `flowctl import commit`, or `flowctl import abort`." if report.is_clean else ""
-    summary = f"Staged instances: {handover.target.progress['staged_count']:,}.{next_step}"
+    progress = handover.target.progress
+    summary = f"Staged instances: {progress['staged_count']:,}. To be left: {progress['returning_count']:,}.{next_step}"
     _conclude(handover, report, summary, _explain_stop(handover, report))
 
 

@@ -117,10 +117,11 @@ class DocumentReader:
     def _list_loop_counters(self, document: Json) -> Iterator[tuple[str, object]]:
         """The variables of all parallel items are listed under their loop, and executions show no parent."""
         known = {it["executionId"] for it in document["variables"] if it["name"] == "loopCounter"}
+        sequential = known & {it["executionId"] for it in document["variables"] if it["name"] == "nrOfInstances"}
         loops = (it for it in _walk_sorted(document["activities"]) if it["activityType"] == "multiInstanceBody")
         for loop in loops:
             for item in loop["childActivityInstances"]:
-                if known.isdisjoint(loop["executionIds"] + item["executionIds"]):
+                if sequential.isdisjoint(loop["executionIds"]) and known.isdisjoint(item["executionIds"]):
                     # This route also takes an execution's id, and then shows what that execution sees.
                     path = join_path("process-instance", item["executionIds"][0], "variables", "loopCounter")
                     with suppress(NotFound):

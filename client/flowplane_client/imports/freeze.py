@@ -4,11 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from typing import Self
 
 from flowplane_client.imports.application import Application
 from flowplane_client.imports.report import Report
 from flowplane_client.imports.source import Json, join_path, split_into
+
+HOW_TO_ACTIVATE = "If no cluster runs its instances, activate each definition with its instances, as in Cockpit."
+_IDS_AT_ONCE = 100
+_LONGEST_ACTIVATION = timedelta(hours=1)
 
 
 @dataclass(frozen=True)
@@ -54,11 +59,19 @@ class EarlierSuspensions:
 
 def freeze(application: Application) -> None:
     """Suspend all definitions with their instances and jobs."""
+    source = application.source
     # A call still starts a suspended definition, so a second round catches what the first has missed.
     for _ in range(2):
-        for definition_id in sorted(list_active(application)):
+        active = sorted(list_active(application))
+        if not active:
+            return
+        # All jobs stop first, since one could throw a signal that a suspended instance would miss.
+        for definition_id in active:
+            jobs = {"processDefinitionId": definition_id, "suspended": True, "includeJobs": True}
+            source.send("PUT", "job-definition/suspended", jobs)
+        for definition_id in active:
             body = {"suspended": True, "includeProcessInstances": True}
-            application.source.send("PUT", join_path("process-definition", definition_id, "suspended"), body)
+            source.send("PUT", join_path("process-definition", definition_id, "suspended"), body)
 
 
 def list_active(application: Application) -> set[str]:
@@ -76,19 +89,41 @@ def list_active(application: Application) -> set[str]:
 
 
 def activate_all(application: Application, earlier: EarlierSuspensions) -> None:
-    """Undo `freeze`."""
+    """Undo `freeze`. What has a due job comes last, so that its signals find everything else active."""
+    definitions = application.processes.keys() - earlier.definitions
+    due = _list_owners_of_due_jobs(application)
+    _activate_definitions(application, definitions - due, earlier)
+    # An interrupted freeze may have suspended the jobs of active instances.
+    ids = {row["id"] for row in application.list_instances(suspended=True)}
+    ids.update(job["processInstanceId"] for job in _list_suspended(application, "job") if job["processInstanceId"])
+    _activate_instances(application, ids - earlier.instances, due)
+    if definitions & due:
+        _activate_definitions(application, definitions & due, earlier)
+
+
+def activate_trees(application: Application, root_ids: list[str], earlier: EarlierSuspensions) -> None:
+    """Activate top-level instances with all that they have called."""
     source = application.source
-    for definition_id in sorted(application.processes.keys() - earlier.definitions):
-        source.send("PUT", join_path("process-definition", definition_id, "suspended"), {"suspended": False})
-    restore_job_definitions(application, earlier)
-    for definition_id in application.list_used():
-        if definition_id in application.processes:
-            # Active instances end, which would shift the pages of this list.
-            rows = source.list_rows("process-instance", processDefinitionId=definition_id, suspended=True)
-            _activate(application, [row["id"] for row in rows], earlier)
+    ids: set[str] = set()
+    level = [it["id"] for some in split_into(_IDS_AT_ONCE, root_ids) for it in source.find_instances(some)]
+    while level:
+        ids.update(level)
+        called = source.map(lambda it: list(source.list_rows("process-instance", superProcessInstance=it)), level)
+        level = [it["id"] for rows in called for it in rows if it["definitionId"] in application.processes]
+    if ids:
+        _restore_job_definitions(application, earlier)
+        _activate_instances(application, ids - earlier.instances, _list_owners_of_due_jobs(application))
 
 
-def restore_job_definitions(application: Application, earlier: EarlierSuspensions) -> None:
+def _activate_definitions(application: Application, ids: set[str], earlier: EarlierSuspensions) -> None:
+    for definition_id in sorted(ids):
+        application.source.send(
+            "PUT", join_path("process-definition", definition_id, "suspended"), {"suspended": False}
+        )
+    _restore_job_definitions(application, earlier)
+
+
+def _restore_job_definitions(application: Application, earlier: EarlierSuspensions) -> None:
     """Let active instances get active jobs again. The existing jobs, such as start timers, stay as they are."""
     source = application.source
     for it in source.list_rows("job-definition"):
@@ -97,19 +132,19 @@ def restore_job_definitions(application: Application, earlier: EarlierSuspension
             source.send("PUT", join_path("job-definition", it["id"], "suspended"), {"suspended": was_suspended})
 
 
-def activate_trees(application: Application, root_ids: list[str], earlier: EarlierSuspensions) -> None:
-    """Activate top-level instances, and then all that they have called."""
-    source = application.source
-    level = [it["id"] for it in source.find_instances(root_ids)]
-    while level:
-        _activate(application, level, earlier)
-        called = source.map(lambda it: list(source.list_rows("process-instance", superProcessInstance=it)), level)
-        level = [it["id"] for rows in called for it in rows if it["definitionId"] in application.processes]
-
-
-def _activate(application: Application, ids: list[str], earlier: EarlierSuspensions) -> None:
-    for some in split_into(100, (it for it in ids if it not in earlier.instances)):
+def _activate_instances(application: Application, ids: set[str], due: set[str]) -> None:
+    """Those with a due job begin to move at once, so they share one request, which is one transaction."""
+    for some in filter(None, [*split_into(_IDS_AT_ONCE, sorted(ids - due)), sorted(ids & due)]):
         application.source.send("PUT", "process-instance/suspended", {"processInstanceIds": some, "suspended": False})
+
+
+def _list_owners_of_due_jobs(application: Application) -> set[str]:
+    soon = datetime.now(UTC) + _LONGEST_ACTIVATION
+    return {
+        job["processInstanceId"] or job["processDefinitionId"]
+        for job in _list_suspended(application, "job")
+        if job["retries"] and (not job["dueDate"] or datetime.fromisoformat(job["dueDate"]).astimezone(UTC) < soon)
+    }
 
 
 def _list_suspended(application: Application, kind: str) -> Iterator[Json]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import partial
+from math import ceil
 from typing import Any
 from uuid import uuid4
 
@@ -23,6 +24,7 @@ from flowplane_client.imports.source import Json, Source, join_path, split_into
 from flowplane_client.imports.target import Target
 
 _IDS_AT_ONCE = 200
+_MAX_INSTANCES = 100_000
 _NEXT_STEPS = {
     None: "The cluster has no import. Begin one with `flowctl import stage`.",
     "open": "The cluster's import is not committed. Use `flowctl import commit` or `flowctl import abort`.",
@@ -49,13 +51,17 @@ class Handover:
         self.require_phase(None, "open")
         report = Report()
         application, earlier = self._begin(selection, report)
-        left = {*self._check_roots(application, leave), *self.target.list_ids("returning")}
+        left = set(self._check_roots(application, leave))
         models = Models(application, earlier)
         models.send(self.target, report, partial(self._show, "Checking deployments"), is_dry_run=True)
         sender = InstanceSender(application, self.target, DocumentReader(self._source, earlier.instances), models)
         sender.send(left, report, partial(self._show, "Checking instances"))
-        if sender.file_count:
-            self._check_limits(report, document_count=sender.file_count, document_megabytes=sender.file_bytes / 2**20)
+        self._check_limits(
+            report,
+            instance_count=application.count_roots(),
+            file_count=sender.file_count + len(models.other_files),
+            file_bytes=sender.file_bytes + sum(models.other_files.values()),
+        )
         return report
 
     def stage(self, selection: Selection, leave: Iterable[str] = ()) -> Report:
@@ -63,6 +69,7 @@ class Handover:
         self.require_phase(None, "open")
         report = Report()
         application, earlier = self._begin(selection, report)
+        self._change("forget", set(self.target.list_ids("returning")).difference(leave), report)
         self._copy(application, earlier, leave, report, "Staging instances")
         return report
 
@@ -81,7 +88,10 @@ class Handover:
                 return report
         elif leave and not {*self.target.list_ids("returning"), *self.target.list_ids("left")}.issuperset(leave):
             raise Conflict(_NEXT_STEPS["committed"])
+        named = set(self.target.list_ids("returning"))
         self._settle("Releasing instances", "commit_import", staged_count=report.instance_count, start_timers=timers)
+        for instance_id in sorted(set(self.target.list_ids("returning")) - named):
+            report.warn(f"Somebody has cancelled the copy of {instance_id}, so it goes on in the source.", instance_id)
         self._return_trees(application, earlier)
         return report
 
@@ -117,14 +127,17 @@ class Handover:
         application, earlier = self._continue()
         self._settle("Releasing instances", "finish_import")
         self._return_trees(application, earlier)
+        done = 0
         for some in split_into(_IDS_AT_ONCE, self.target.list_ids("moved")):
             originals = self._source.find_instances(some)
             active = [it for it in originals if not it["suspended"]]
             for it in active:
                 report.refuse(it, "Somebody has activated its original. Compare both, and suspend or delete that.")
             self._source.map(self._delete_original, (it for it in originals if it["suspended"]))
-            report.instance_count += len(some) - len(active)
-            self._show("Deleting originals", report.instance_count, self.target.progress["moved_count"])
+            report.instance_count += len(originals) - len(active)
+            self._report_missing(set(some) - {it["id"] for it in originals}, report)
+            done += len(some)
+            self._show("Deleting originals", done, self.target.progress["moved_count"])
         if report.is_clean:
             self._close()
         return report
@@ -159,11 +172,37 @@ class Handover:
             raise Conflict("The open import has another tenant or other processes. Abort it to choose anew.")
         return application, earlier
 
-    def _check_limits(self, report: Report, **needs: float) -> None:
+    def _check_limits(self, report: Report, *, instance_count: int, file_count: int, file_bytes: int) -> None:
+        if instance_count > _MAX_INSTANCES:
+            report.problems.append(f"One import takes {_MAX_INSTANCES:,} instances. Choose fewer with --process.")
+        # An open import may have stored its files already.
+        if not file_count or self.target.phase is not None:
+            return
         limits = self.target.read("get_engine_limits")
+        needs = {
+            "document_count": limits["use"]["document_count"] + file_count,
+            "document_megabytes": ceil((limits["use"]["documents_size"] + file_bytes + file_count * 2**10) / 2**20),
+        }
         for name, needed in needs.items():
             if needed > (limits[name] or limits["defaults"][name]):
-                report.problems.append(f"For the File variables, raise the cluster's limit {name} above {needed:,.0f}.")
+                report.problems.append(f"The files need more room. Raise the cluster's limit {name} to {needed:,}.")
+
+    def _freeze(self, application: Application, earlier: EarlierSuspensions) -> None:
+        """Another person may have decided since this command began, and may have started the application again."""
+        self.target.refresh()
+        self.require_phase("open")
+        self._show("Suspending the source", 0, 0)
+        freeze.freeze(application)
+        self.target.refresh()
+        if self.target.phase is None:
+            raise Conflict(f"The import was ended while this command suspended the source. {freeze.HOW_TO_ACTIVATE}")
+        if self.target.phase == "aborted":
+            freeze.activate_all(application, earlier)
+        elif self.target.phase != "open":
+            freeze.activate_trees(
+                application, [*self.target.list_ids("returning"), *self.target.list_ids("left")], earlier
+            )
+        self.require_phase("open")
 
     def _check_address(self) -> None:
         """A copy of the source's database has the same ids, so only the address tells the two apart."""
@@ -210,12 +249,15 @@ class Handover:
         to_leave = self._check_roots(application, leave)
         models = Models(application, earlier)
         models.send(target, report, partial(self._show, "Checking deployments"), is_dry_run=True)
+        sizes = models.other_files.values()
+        self._check_limits(
+            report, instance_count=application.count_roots(), file_count=len(sizes), file_bytes=sum(sizes)
+        )
         if report.problems:
             return
         if target.phase is None:
             self._open(application, earlier)
-        self._show("Suspending the source", 0, 0)
-        freeze.freeze(application)
+        self._freeze(application, earlier)
         deployed = Report()
         models.send(target, deployed, partial(self._show, "Importing deployments"), is_dry_run=False)
         report.problems += deployed.problems
@@ -223,13 +265,13 @@ class Handover:
         self._change("leave", to_leave, report)
         sender = InstanceSender(application, target, DocumentReader(self._source, earlier.instances), None)
         sender.send(set(target.list_ids("returning")), report, partial(self._show, step))
-        target.progress = target.read("get_import")
+        target.refresh()
         if target.progress["staged_count"] != report.instance_count:
             for some in split_into(_IDS_AT_ONCE, target.list_ids("staged")):
                 deleted = set(some) - {it["id"] for it in self._source.find_instances(some)}
                 report.changed_count += len(deleted)
                 self._change("forget", deleted, report)
-            target.progress = target.read("get_import")
+            target.refresh()
 
     def _change(self, action: str, ids: Iterable[str], report: Report) -> None:
         for some in split_into(_IDS_AT_ONCE, ids):
@@ -259,12 +301,21 @@ class Handover:
                 return
 
     def _return_trees(self, application: Application, earlier: EarlierSuspensions) -> None:
-        for number, some in enumerate(split_into(_IDS_AT_ONCE, self.target.list_ids("returning"))):
-            if not number:
-                freeze.restore_job_definitions(application, earlier)
-            freeze.activate_trees(application, some, earlier)
+        returning = list(self.target.list_ids("returning"))
+        freeze.activate_trees(application, returning, earlier)
+        for some in split_into(_IDS_AT_ONCE, returning):
             self.target.change_instances("confirm_return", some)
-        self.target.progress = self.target.read("get_import")
+        self.target.refresh()
+
+    def _report_missing(self, ids: set[str], report: Report) -> None:
+        past = self._source.list_rows("history/process-instance", {"processInstanceIds": sorted(ids)}) if ids else ()
+        states = {it["id"]: it["state"] for it in past}
+        for instance_id in sorted(ids):
+            if states.get(instance_id) in ("COMPLETED", "INTERNALLY_TERMINATED"):
+                advice = "Check what was done twice, and then end the import with --keep-source."
+                report.refuse({"id": instance_id}, f"Its original was activated, and has run to its end. {advice}")
+            elif states.get(instance_id) != "EXTERNALLY_TERMINATED":
+                report.warn("The source does not show its original. It is gone, or hidden from this user.", instance_id)
 
     def _delete_original(self, instance: Json) -> None:
         path = join_path("process-instance", instance["id"])

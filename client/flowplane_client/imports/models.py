@@ -10,15 +10,18 @@ from collections import defaultdict
 from collections.abc import Callable
 from datetime import datetime
 from graphlib import TopologicalSorter
+from hashlib import sha256
 from heapq import heappop, heappush
 from itertools import pairwise
 
 from flowplane_client.errors import InvalidRequest
 from flowplane_client.imports.application import Application
-from flowplane_client.imports.freeze import EarlierSuspensions
+from flowplane_client.imports.freeze import HOW_TO_ACTIVATE, EarlierSuspensions
 from flowplane_client.imports.report import Report
 from flowplane_client.imports.source import Json, join_path
 from flowplane_client.imports.target import MAX_CONTENT_BYTES, Target
+
+_MISSING = "The cluster has refused or deleted it during this import. Abort, and import again."
 
 
 class Models:
@@ -26,10 +29,12 @@ class Models:
 
     Attributes:
         refused: the ids of the definitions whose files the cluster does not take.
+        other_files: the sizes of the files that become documents, by their digests.
     """
 
     def __init__(self, application: Application, earlier: EarlierSuspensions) -> None:
         self.refused: set[str] = set()
+        self.other_files: dict[bytes, int] = {}
         self._application = application
         self._source = application.source
         self._earlier = earlier
@@ -48,31 +53,34 @@ class Models:
         self._others = {(it["deploymentId"], it["resource"]) for it in application.other_processes.values()}
 
     def send(self, target: Target, report: Report, show: Callable[[int, int], None], *, is_dry_run: bool) -> None:
-        """Import or check the deployments that the cluster lacks."""
+        """Import the deployments that the cluster lacks, or check all."""
         done = set(target.progress["deployment_ids"])
-        missing = [it for it in self._sort_deployments() if it not in done]
+        chosen = [it for it in self._sort_deployments() if is_dry_run or it not in done]
         timers = self.list_start_timers(report)
         refusals: dict[str, str] = {}
+        known: set[str] = set()
         calls: set[str] = set()
         event_names: set[str] = set()
-        for number, deployment_id in enumerate(missing, 1):
+        for number, deployment_id in enumerate(chosen, 1):
             body = self._read_deployment(deployment_id, report) | {"start_timers": timers}
             for file in target.send("import_deployment", body, is_dry_run=is_dry_run)["items"]:
-                if file["refusal"]:
-                    refusals |= {it["id"]: file["refusal"] for it in self._by_file[deployment_id, file["name"]]}
+                ids = [it["id"] for it in self._by_file[deployment_id, file["name"]]]
+                if file["is_known"]:
+                    known.update(ids)
+                elif file["refusal"] or deployment_id in done:
+                    refusals |= dict.fromkeys(ids, file["refusal"] or _MISSING)
                 for message in file["warnings"]:
                     report.warn(message, file["name"])
                 calls.update(file["calls"])
                 event_names.update(file["event_names"])
             report.changed_count += not is_dry_run
-            show(number, len(missing))
+            show(number, len(chosen))
         self.refused.update(refusals)
         report.version_count = sum(map(len, self._versions.values())) - len(refusals)
         self._report_refusals(refusals, calls, report)
         if is_dry_run:
             self._warn_of_shared_events(event_names, report)
-            for key in sorted(self._application.list_outside_callers()):
-                report.problems.append(f"Instances of “{key}” have called an imported process. Add --process {key}.")
+            self._check_selection(known, report)
 
     def read_process(self, definition_id: str) -> Json | None:
         """Return a process's file for a dry run of its instances, unless it is not imported."""
@@ -137,6 +145,8 @@ class Models:
             if size <= room:
                 room -= size
                 files.append(file)
+                if not self._is_model(resource):
+                    self.other_files[sha256(file["content_base64"].encode()).digest()] = size
             elif self._is_model(resource):
                 report.problems.append(f"The models of the deployment {deployment_id} have more than 10 MB.")
             else:
@@ -173,6 +183,14 @@ class Models:
         for key in sorted({it["key"] for it in application.other_processes.values() if application.is_of_tenant(it)}):
             if f"process:{key}" in calls:
                 report.problems.append(f"An imported process calls “{key}”. Add --process {key}.")
+
+    def _check_selection(self, known: set[str], report: Report) -> None:
+        for key in sorted(self._application.list_outside_callers()):
+            report.problems.append(f"Instances of “{key}” have called an imported process. Add --process {key}.")
+        processes = self._application.processes.keys()
+        if processes and processes <= self._earlier.definitions and known.isdisjoint(processes):
+            cause = "The whole application is suspended, perhaps by an import that this cluster does not know"
+            report.problems.append(f"{cause}. {HOW_TO_ACTIVATE}")
 
     def _warn_of_shared_events(self, names: set[str], report: Report) -> None:
         latest = {

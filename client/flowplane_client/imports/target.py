@@ -30,6 +30,10 @@ class Target:
         """`open`, `committed`, `finishing` or `aborted`."""
         return str(self.progress["phase"]) if self.progress["import_id"] == self.import_id else None
 
+    def refresh(self) -> None:
+        """Read the progress again."""
+        self.progress = self.read("get_import")
+
     def read(self, operation: str) -> Any:
         """Return the result of a GET."""
         return self._client.call(operation, cluster_id=self._cluster_id)

@@ -186,6 +186,13 @@ class Instance(_Row):
         for called in self.called:
             yield from called.walk()
 
+    def list_ids(self) -> Iterator[str]:
+        """Yield the ids that the tree keeps."""
+        for instance in self.walk():
+            yield instance.id
+            yield from (task.id for task in instance.tasks)
+            yield from (task.id for task in instance.external_tasks)
+
 
 def read_time(text: str) -> int:
     """Return one of the source's times in ms since 1970. Raises `CannotMove`."""

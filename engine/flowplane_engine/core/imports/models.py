@@ -75,6 +75,7 @@ class FileOutcome(msgspec.Struct):
     warnings: list[str] = []
     calls: list[str] = []
     event_names: list[str] = []
+    is_known: bool = False
 
 
 class _Version(msgspec.Struct):
@@ -147,6 +148,7 @@ class ImportedModels(Deployments):
                 outcomes[file.name].refusal = rejection.message
                 continue
             versions += read
+            outcomes[file.name].is_known = bool(read) and all(version.known_key for version in read)
             if not read:
                 other_files.append((file.name, file.content))
         while unbound := self._bind(versions):
@@ -172,24 +174,31 @@ class ImportedModels(Deployments):
             if isinstance(model, Form):
                 versions.append(_Version(file.name, model, [], self._find_form(model)))
             elif own := [wanted.pop(name) for name in _list_names(model) if name in wanted]:
-                known_key = min(map(self._find_definition, own)) if checks_order else 0
+                known_key = min(self._find_definition(it, file.content) for it in own) if checks_order else 0
                 versions.append(_Version(file.name, model, own, known_key))
         for kind, model_id in wanted:
             raise CannotMove(f"The file has no {kind} {model_id!r} that a cluster can run.")
         return versions
 
-    def _find_definition(self, definition: Definition) -> int:
+    def _find_definition(self, definition: Definition, content: bytes) -> int:
         """Return the key that an earlier import has given a version, or 0 if it can become the latest one."""
         check_former_id(definition.id)
         state = self._state
         keys = state.catalogue.list_keys(ResourceKind(definition.kind), definition.key)
         former_ids = {key: self._read_former_id(key, definition.key) for key in keys.values()}
-        if former_ids.get(keys.get(definition.version, 0)) == definition.id:
-            return keys[definition.version]
+        key = keys.get(definition.version, 0)
+        # Another source that counts its ids may have the same ones.
+        if former_ids.get(key) == definition.id and self._read_content(key) == content:
+            return key
         if not all(former_ids.values()) or max(keys, default=0) >= definition.version:
             advice = "Delete them, or use another cluster."
             raise CannotMove(f"The cluster has other versions of the {definition.kind} {definition.key!r}. {advice}")
         return 0
+
+    def _read_content(self, key: int) -> bytes:
+        if file := self._state.resources.by_key.get(key):
+            return file.content
+        return self._state.processes.read_row(key).xml
 
     def _read_former_id(self, key: int, model_id: str) -> str:
         if isinstance(file := self._state.resources.by_key.get(key), AddDecisions):

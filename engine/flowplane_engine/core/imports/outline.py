@@ -61,6 +61,7 @@ class Outline:
         self.by_execution: defaultdict[str, list[Token]] = defaultdict(list)
         self.by_task: dict[str, Token] = {}
         self.finished_items: set[str] = set()
+        self._loop_executions = {it.execution_id for it in instance.variables if it.name == "nrOfInstances"}
         self._history = {past.id: past for past in instance.history}
         self._continuations = {job.execution_id: job for job in instance.jobs if job.job_type == "async-continuation"}
         if instance.case_instance_id:
@@ -99,7 +100,7 @@ class Outline:
     def _add_activity(self, activity: rows.Activity, element: Element, parent: Token | None) -> Token:
         if element.behavior is Behavior.THROW:
             raise CannotMove(f"Its compensation is running at {element.label}. Let that end first.")
-        token = self._add_token(activity.id, element, parent, activity.execution_ids)
+        token = self._add_token(activity.id, element, parent, self._find_executions(activity, element))
         for child in activity.child_activity_instances:
             self._add_activity(child, self.find_element(child.activity_id), token)
         for transition in activity.child_transition_instances:
@@ -112,6 +113,15 @@ class Outline:
             else:
                 raise CannotMove(f"Its token at {waiting_at.label} has lost its job. Modify the instance first.")
         return token
+
+    def _find_executions(self, activity: rows.Activity, element: Element) -> list[str]:
+        """A scope also lists some executions of the parallel paths in it. Leave them out where its own is known."""
+        own: set[str] = set()
+        if element.scope is None:
+            own = {self.instance.id}
+        elif element.loop is not None:
+            own = self._loop_executions
+        return [execution for execution in activity.execution_ids if execution in own] or activity.execution_ids
 
     def _find_token(self, execution: str | None, subject: str, fits: Callable[[Element], object]) -> Token:
         for token in self.by_execution.get(execution or "", ()):

@@ -39,10 +39,11 @@ _PHASES: Final = {
 
 
 class Tree(NamedTuple):
-    """A top-level instance of the source, with the digest of its document."""
+    """A top-level instance of the source, with the digest of its document. `taken_id` is one that the history has."""
 
     document: Instance
     digest: int
+    taken_id: str = ""
 
 
 class Outcome(msgspec.Struct):
@@ -92,6 +93,8 @@ class StagedTrees:
         entry = self._state.import_ledger.trees.get(document.id)
         if entry is not None and entry.digest == tree.digest and self._find_unchanged(entry):
             return
+        if tree.taken_id and not (entry and entry.key):
+            raise CannotMove(f"The cluster has the id {tree.taken_id} from an earlier import.")
         self._remove(document.id)
         self._check_room(status)
         suspended = {instance.suspended for instance in document.walk()}
@@ -160,10 +163,14 @@ class StagedTrees:
             if status.phase is ImportPhase.ABORTED:
                 self._discard(entry)
                 self._tokens.emit(TreeNoted(former_id, None))
-                continue
-            self._tokens.emit(TreeNoted(former_id, replace(entry, state=TreeState.MOVED), self._state.now, 1))
-            if not entry.stays_suspended and (root := self._state.find_instance(entry.key)):
-                self._suspensions.resume(root)
+            elif root := self._state.find_instance(entry.key):
+                self._tokens.emit(TreeNoted(former_id, replace(entry, state=TreeState.MOVED), self._state.now, 1))
+                if not entry.stays_suspended:
+                    self._suspensions.resume(root)
+            else:
+                # Somebody has cancelled the copy since its verification, so the original is all that is left.
+                self._discard(entry)
+                self._tokens.emit(TreeNoted(former_id, TreeEntry(TreeState.RETURNING)))
 
     def _take_some(self, former_ids: list[str]) -> Iterator[tuple[str, TreeEntry | None]]:
         may_go_on = start_slice(self._tokens)

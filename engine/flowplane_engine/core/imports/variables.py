@@ -23,10 +23,13 @@ def attach_variables(outline: Outline) -> None:
         if variable.task_id is None and variable.execution_id not in outline.finished_items:
             by_execution[variable.execution_id][variable.name] = variable
     items = _index_items(outline)
+    filled: set[Token] = set()
     for execution, variables in by_execution.items():
         if tokens := outline.by_execution.get(execution):
-            if not _has_own_scope(tokens[0]):
+            # Of a subprocess's executions, all but one are parallel paths.
+            if not _has_own_scope(tokens[0]) or tokens[0] in filled:
                 raise _refuse_path(variables)
+            filled.add(tokens[0])
             tokens[0].variables |= variables
         elif item := _find_item(outline, items, variables):
             # The item's own execution lies within this one, and hides its variables.
@@ -95,5 +98,6 @@ def _attach_to_task(outline: Outline, variable: Variable) -> None:
     token = outline.by_task.get(variable.task_id or "")
     if token is None:
         raise CannotMove(f"The variable {variable.name!r} belongs to none of its open tasks.")
-    if token.variables.setdefault(variable.name, variable).value != variable.value:
+    other = token.variables.setdefault(variable.name, variable)
+    if (other.type, other.value, other.deserialized) != (variable.type, variable.value, variable.deserialized):
         raise CannotMove(f"The task {token.element.label} and its execution both have a variable {variable.name!r}.")

@@ -54,12 +54,30 @@ class Body(msgspec.Struct, rename="camel", forbid_unknown_fields=True, omit_defa
 
 
 @dataclass(frozen=True, slots=True)
-class Cluster:
-    """The cluster, as this node reaches it."""
+class History:
+    """The cluster's history, as this node reaches it."""
 
     node: Node
-    handlers: Handlers
     view: AskView | None
+
+    async def ask_view(self, route: str, name: str = "", query: str = "", body: bytes = b"") -> HttpResponse:
+        """Return what a route of the view says, once the view has all acknowledged commands. Raises `Refused`."""
+        if self.view is None:
+            raise Refused(NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
+        target = f"{REST_TARGET}{quote(name, safe='')}?{query}"
+        return await read_view_response(await self.view(ClientRequest("GET", target, body, None, rest_route=route)))
+
+    async def read_view(self, route: str, name: str = "", body: object = None) -> Any:
+        """Like `ask_view`, with JSON values in both directions."""
+        response = await self.ask_view(route, name, body=msgspec.json.encode(body or {}))
+        return msgspec.json.decode(response.body)
+
+
+@dataclass(frozen=True, slots=True)
+class Cluster(History):
+    """The cluster, as this node reaches it."""
+
+    handlers: Handlers
     presence: WorkerPresence
     background: BackgroundTasks
 
@@ -80,18 +98,6 @@ class Cluster:
         name = "StartCamunda7" if is_start else "RunCamunda7"
         found: Found = await self.handlers[name](Camunda7Call(key, msgspec.msgpack.encode(command), variables))
         return found.content
-
-    async def ask_view(self, route: str, name: str = "", query: str = "", body: bytes = b"") -> HttpResponse:
-        """Return what a route of the view says, once the view has all acknowledged commands. Raises `Refused`."""
-        if self.view is None:
-            raise Refused(NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
-        target = f"{REST_TARGET}{quote(name, safe='')}?{query}"
-        return await read_view_response(await self.view(ClientRequest("GET", target, body, None, rest_route=route)))
-
-    async def read_view(self, route: str, name: str = "", body: object = None) -> Any:
-        """Like `ask_view`, with JSON values in both directions."""
-        response = await self.ask_view(route, name, body=msgspec.json.encode(body or {}))
-        return msgspec.json.decode(response.body)
 
 
 @dataclass(slots=True)

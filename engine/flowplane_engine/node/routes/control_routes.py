@@ -97,7 +97,7 @@ class ControlRoutes:
     ) -> None:
         self._table = RouteTable(Dialect.VIEW, list_routes())
         self._node = node
-        self._parts = handlers, node, resources, runs_connectors, CancellationReporter(view), load
+        self._parts = handlers, node, resources, runs_connectors, CancellationReporter(view), load, view
         node.cells.serve(_ROUTE_TOPIC, self._serve_cell)
         node.cells.serve(CAPACITY_TOPIC, partial(serve_capacity, node, resources))
         node.cells.serve(CHECK_TOPIC, partial(serve_check, node))

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
 _PLACEHOLDER: Final = msgspec.Raw(msgspec.json.encode({REFERENCE_MARK: "camunda", "documentId": "dry-run"}))
 
 
-async def store_files(handlers: Handlers, import_id: str, trees: list[Tree]) -> None:
-    """Store each file once, however often its tree is staged. Raises `Refused` at the limits of documents."""
+async def store_files(handlers: Handlers, trees: list[Tree]) -> None:
+    """Store each file once, however often it is imported. Raises `Refused` at the limits of documents."""
     for variable, content in _list_files(trees):
-        digest = sha256(msgspec.json.encode([import_id, variable], order="deterministic")).hexdigest()
+        digest = sha256(msgspec.json.encode(variable, order="deterministic")).hexdigest()
         document_id = VARIABLE_PREFIX + digest[:40]
         try:
             found: Any = await with_statuses(handlers["FindAttachment"])(AttachmentLookup(document_id))

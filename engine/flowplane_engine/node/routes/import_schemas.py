@@ -123,6 +123,7 @@ class ImportedFile(TypedDict):
     warnings: list[str]
     calls: list[str]
     event_names: list[str]
+    is_known: Annotated[bool, about("The cluster had its versions before this request.")]
 
 
 class ImportedFiles(TypedDict):

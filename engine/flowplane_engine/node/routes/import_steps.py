@@ -12,9 +12,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import msgspec
 
 from flowplane_engine.core.commands.deployment_records import DeploymentDetails
+from flowplane_engine.core.flow.former_ids import may_be_former_id
 from flowplane_engine.core.imports.models import SourceDeployment, StartTimer
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_message
 from flowplane_engine.core.records.import_rows import ImportPhase, ImportStatus, TreeState
+from flowplane_engine.node.camunda7.former_ids import find_keys
+from flowplane_engine.node.camunda7.request import History
 from flowplane_engine.node.gateway.imports import commands
 from flowplane_engine.node.gateway.imports.dispatch import WORK_SECONDS
 from flowplane_engine.node.gateway.own_protocol import ImportCall
@@ -22,6 +25,7 @@ from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.node.routes import import_documents, import_files
 from flowplane_engine.node.routes.migration_checks import READER
+from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
@@ -40,6 +44,7 @@ class ImportSteps:
     def __init__(self, request: GatewayRequest, import_id: str) -> None:
         self._handlers = request.handlers
         self._node = request.node
+        self._history = History(request.node, request.view)
         self._import_id = import_id
 
     async def describe(self) -> schemas.ImportProgress:
@@ -96,7 +101,8 @@ class ImportSteps:
             return {"items": msgspec.to_builtins(refused + await self._try_trees(body.files, trees))}
         status = await self._require_status()
         if status.phase is ImportPhase.OPEN:
-            await import_files.store_files(self._handlers, status.id, trees)
+            trees = await self._mark_taken_ids(trees)
+            await import_files.store_files(self._handlers, trees)
         staged = await self._spread(status, ((tree.document.id, tree) for tree in trees), commands.Stage)
         return {"items": msgspec.to_builtins(refused) + staged}
 
@@ -140,14 +146,28 @@ class ImportSteps:
         await self._run(commands.Close())
         return await self.describe()
 
+    def _list_earlier_versions(self) -> set[str]:
+        state = self._node.first_replica.state
+        status = state.controls.current_import
+        return {it for it, key in state.processes.index_former_ids().items() if not status or key <= status.last_key}
+
+    async def _mark_taken_ids(self, trees: list[Tree]) -> list[Tree]:
+        """Only the history knows the ids of earlier imports. A cluster's first import need not wait for it."""
+        if not self._list_earlier_versions():
+            return trees
+        ids = [it for tree in trees for it in tree.document.list_ids() if may_be_former_id(it)]
+        keys = await find_keys(self._history, ids)
+        taken = {it for it, key in zip(ids, keys, strict=True) if key != UNKNOWN_KEY}
+        return [it._replace(taken_id=min(taken.intersection(it.document.list_ids()), default="")) for it in trees]
+
     async def _try_trees(self, files: list[schemas.SourceResource], trees: list[Tree]) -> list[Outcome]:
         import_files.skip_files(trees)
         replica = self._node.first_replica
         controls = replica.state.controls
-        versions = replica.state.processes.index_former_ids()
-        earlier = {
-            it for it, key in versions.items() if not controls.current_import or key <= controls.current_import.last_key
-        }
+        earlier = self._list_earlier_versions()
+        # The ids of an open import's copies are in the history too, and only staging can tell them apart.
+        if controls.current_import is None:
+            trees = await self._mark_taken_ids(trees)
         limits = replica.partition.memory_limits.find_limits(controls)
         trial = import_documents.read_files(files), earlier, trees, limits, replica.partition.read_ms()
         return await asyncio.get_running_loop().run_in_executor(READER, import_documents.try_trees, *trial)

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.gateway.handlers import Handlers
     from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.rest.request import AskView
     from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
     from flowplane_engine.node.routes.load_reports import LoadReports
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class GatewayRequest(Request):
-    """A request below /view/v1 that needs no view."""
+    """A request below /view/v1 that the node answers itself."""
 
     handlers: Handlers
     node: Node
@@ -27,3 +28,4 @@ class GatewayRequest(Request):
     runs_connectors: Callable[[], bool]
     cancellations: CancellationReporter
     load: LoadReports
+    view: AskView | None

@@ -56,7 +56,7 @@ class Import(ViewScenario):
 
     def open(self, model=ORDER):
         file = SourceFile("a.bpmn", model, [Definition("process:7:old", "process", "process", 7)])
-        deployment = SourceDeployment("first", DeploymentDetails(), [file])
+        deployment = SourceDeployment("first", DeploymentDetails(tenant_id="shop"), [file])
         self.do(self.engine.imports.open_import, "import", b"{}", 1)
         (outcome,) = self.do(self.engine.imports.models.import_deployment, "import", deployment, Author("ada"))
         assert not outcome.refusal

@@ -58,6 +58,14 @@ def test_a_copy_that_somebody_has_cancelled_is_staged_again(staged):
     assert [it["state"] for it in staged.ask("instances")["items"]] == ["active"]
 
 
+def test_the_original_of_a_cancelled_copy_goes_on(staged):
+    staged.do(staged.engine.cancel_instance, staged.key())
+
+    staged.commit()
+
+    assert staged.engine.state.import_ledger.trees["a"].state == "returning"
+
+
 def test_a_copy_that_has_got_a_signal_is_not_replaced_in_silence(staged):
     staged.signal("alarm")
 
@@ -100,6 +108,7 @@ def test_an_import_after_an_abort_has_the_same_version_numbers(staged):
     assert (staged.ask("instances")["items"], count_billed(staged)) == ([], 0)
     staged.do(staged.engine.delete_resource, staged.engine.state.latest["process"].key)
     staged.do(staged.engine.imports.close_import, "import")
+    assert not staged.engine.state.deployments
 
     staged.open()
 

@@ -47,6 +47,7 @@ def test_each_parallel_item_gets_its_own_variables():
     repeats = tag("multiInstanceLoopCharacteristics", c_collection="${items}", c_elementVariable="item")
     scenario = Import(line(external("ship", repeats), external("bill")))
     loop = activity("ship#multiInstanceBody", "body", activity("ship", "x"), activity("ship", "y"))
+    loop["executionIds"] += ["path0", "path2"]
     counters = {"nrOfInstances": 3, "nrOfCompletedInstances": 1, "nrOfActiveInstances": 2}
     variables = [variable(name, value, "body") for name, value in counters.items()]
     for index in range(3):

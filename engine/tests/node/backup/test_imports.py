@@ -11,11 +11,10 @@ from tests.view.client import ViewClient
 pytestmark = pytest.mark.faults
 
 
-def test_a_restored_copy_stays_suspended_until_the_commit(node, prefix, tmp_path):
-    with ViewClient(node.port) as client:
+def test_a_restored_copy_stays_suspended_until_the_commit(prefix, tmp_path):
+    with NodeProcess(tmp_path / "data", *prefix.options) as node, ViewClient(node.port) as client:
         stage(client, order("a"))
-    assert back_up(node, 1) == "done"
-    node.kill()
+        assert back_up(node, 1) == "done"
 
     with (
         NodeProcess(tmp_path / "restored", *prefix.restoring(1, 8), "--view", "yes") as restored,

@@ -1,14 +1,27 @@
 """The steps of `flowctl import`, between a real Camunda 7.24.0 and a cluster."""
 
 import pytest
-from tests.core.camunda7.build import external, line, node
+from tests.core.camunda7.build import external, line, node, tag
 from tests.node.camunda7.client import assert_refused
+from tests.node.cluster.client import wait_until
 from tests.node.imports.engines import CLUSTER_ID
-from tests.node.imports.shop import ORDER, PACKING, list_active, open_shop, read_suspensions
+from tests.node.imports.shop import DEADLINE, ORDER, PACKING, list_active, open_shop, read_suspensions
 from tests.node.rest.client import result_of
+
+from flowplane_client.cli import common
 
 pytestmark = pytest.mark.servers
 in_both_layouts = pytest.mark.parametrize("engines", ["one_node", "two_cells"], indirect=True)
+
+
+def suspend_definitions(engines):
+    for definition in engines.theirs.ids("process-definition"):
+        engines.theirs.put(f"process-definition/{definition}/suspended", suspended=True)
+
+
+def add_large_files(engines):
+    for number in range(6):
+        engines.theirs.deploy(bytes([number]) * 9 * 2**20, "manual.pdf")
 
 
 def test_the_default_is_a_dry_run_that_names_what_cannot_move(engines):
@@ -126,10 +139,12 @@ def test_a_copy_stays_if_its_original_is_gone_and_an_original_if_it_was_activate
     assert (list_active(engines.ours), list_active(engines.theirs)) == ({gone, woken}, {woken})
 
 
-def test_originals_that_were_kept_are_not_imported_twice(engines):
-    open_shop(engines.theirs, 1)
+@pytest.mark.parametrize("is_suspended", [True, False])
+def test_originals_that_were_kept_are_not_imported_twice(engines, is_suspended):
+    (order,) = open_shop(engines.theirs, 1)
     engines.move()
     engines.run("finish", "--keep-source")
+    engines.theirs.put(f"process-instance/{order}/suspended", suspended=is_suspended)
 
     for command in ("check", "stage"):
         assert "an earlier import" in engines.run(command, code=6)["refused"][0]["reason"]
@@ -141,6 +156,8 @@ def test_originals_that_were_kept_are_not_imported_twice(engines):
         (lambda it: it.ours.deploy(ORDER), [], "has other versions of the process 'order'"),
         (lambda it: it.theirs.deploy(line(node("serviceTask", "x", c_expression="${shop.pay()}"))), [], "model.bpmn"),
         (lambda it: it.theirs.put(f"job/{it.theirs.ids('job').pop()}/suspended", suspended=True), [], "on its own"),
+        (suspend_definitions, [], "The whole application is suspended"),
+        (add_large_files, [], "limit document_megabytes to 5"),
         (id, ["--process", "order"], "Add --process packing"),
         (id, ["--process", "packing"], "Add --process order"),
     ],
@@ -163,6 +180,9 @@ def test_an_import_takes_one_tenant(engines):
         started[tenant] = engines.theirs.post(f"process-definition/key/packing/tenant-id/{tenant}/start")["id"]
     assert "--tenant 'north', --tenant 'south'" in engines.run("check", code=2)["detail"]
 
+    engines.run("stage", "--tenant", "south")
+    engines.run("abort")
+
     engines.move("--tenant", "north")
 
     assert engines.ours.ids("process-instance", tenantIdIn="north") == {started["north"]}
@@ -176,3 +196,53 @@ def test_a_step_at_another_address_needs_a_confirmation(engines):
 
     assert "add --new-address" in engines.invoke(*command).stderr
     assert engines.invoke(*command, "--new-address").exit_code == 0
+
+
+def test_after_an_abort_an_overdue_start_reaches_the_waiting_instances(engines):
+    theirs = engines.theirs
+    signal = tag("signalEventDefinition", signalRef="signal")
+    alarm = line(node("endEvent", "throw", signal), process_id="alarm")
+    theirs.deploy(alarm.replace(b"</startEvent>", f"{DEADLINE}</startEvent>".encode()))
+    theirs.deploy(line(node("intermediateCatchEvent", "wait", signal), external("rescue")))
+    for _ in range(20):
+        theirs.start("process")
+    engines.run("stage")
+    theirs.put(f"job/{theirs.ids('job').pop()}/duedate", duedate="2020-01-01T00:00:00.000+0000")
+
+    engines.run("abort")
+
+    wait_until(lambda: not theirs.get("job"))
+    assert len(theirs.fetch("rescue")) == 20
+
+
+def test_a_commit_that_has_waited_at_its_question_does_not_undo_an_abort(engines, monkeypatch):
+    orders = open_shop(engines.theirs, 1)
+    engines.run("stage")
+    monkeypatch.setattr(common, "confirm", lambda _: engines.run("abort"))
+
+    engines.run("commit", code=6)
+
+    assert list_active(engines.theirs) == set(orders)
+
+
+def test_an_old_version_that_is_refused_stops_only_its_instances(engines):
+    engines.theirs.deploy(line(external("ship"), node("serviceTask", "pay", c_expression="${shop.pay()}")))
+    old = engines.theirs.start("process")
+    engines.theirs.deploy(line(external("ship")))
+    engines.run("stage", "--leave", old)
+
+    for command in ("check", "stage"):
+        report = engines.run(command, code=6)
+        assert (report["version_count"], report["problems"], report["refused"][0]["id"]) == (1, [], old)
+
+
+def test_finish_names_an_original_that_has_run_too(engines):
+    engines.theirs.deploy(line(external("ship")))
+    order = engines.theirs.start("process")
+    engines.move()
+    engines.theirs.put(f"process-instance/{order}/suspended", suspended=False)
+    engines.theirs.report(*engines.theirs.fetch("ship"), "complete")
+
+    report = engines.run("finish", code=6)
+
+    assert (report["instance_count"], report["refused"][0]["id"]) == (0, order)

@@ -16,30 +16,29 @@ class Killed(BaseException):
 
 
 class Killer:
-    """Ends one command after a number of requests, which are counted over all commands."""
+    """Ends each command that it runs after the same number of requests."""
 
     def __init__(self, engines, number, counts_reads):
         self.has_killed = False
         self._engines = engines
-        self._left = number
+        self._number = number
         self._counts_reads = counts_reads
         self._lock = Lock()
 
     def run(self, *command):
         """Return whether the command was killed."""
-        if self.has_killed:
-            self._engines.run(*command)
-            return False
+        left = self._number
         send = requests.Session.send
 
         def send_until_killed(session, request, **options):
+            nonlocal left
             with self._lock:
-                if not self.has_killed:
+                if left:
                     response = send(session, request, **options)
                     is_change = request.method in ("PUT", "DELETE") or (request.body and "/view/" in request.url)
-                    self._left -= bool(is_change or self._counts_reads)
-                    self.has_killed = not self._left
-                if self.has_killed:
+                    left -= bool(is_change or self._counts_reads)
+                if not left:
+                    self.has_killed = True
                     raise Killed
                 return response
 
@@ -48,7 +47,7 @@ class Killer:
             self._engines.run(*command)
         active = [api.ids("process-instance", active=True) for api in (self._engines.ours, self._engines.theirs)]
         assert not set.intersection(*active)
-        return self.has_killed
+        return not left
 
 
 def move_all_the_way(engines, killer):
@@ -64,26 +63,35 @@ def move_all_the_way(engines, killer):
     assert engines.theirs.get("process-instance", suspended=True) == []
 
 
-def stage_and_abort(engines, killer):
+def stage_and_abort(engines, stage, abort):
     _, paused = open_shop(engines.theirs, 2)
     engines.theirs.put(f"process-instance/{paused}/suspended", suspended=True)
     before = read_suspensions(engines.theirs)
-    killer.run("stage")
-    while engines.run("status")["phase"]:
-        killer.run("abort")
+    stage("stage")
+    for run in (abort, engines.run):
+        if engines.run("status")["phase"]:
+            run("abort")
     assert read_suspensions(engines.theirs) == before
     assert engines.ours.get("process-instance") == engines.ours.get("process-definition") == []
 
 
+def abort_a_killed_stage(engines, killer):
+    stage_and_abort(engines, killer.run, engines.run)
+
+
+def kill_an_abort(engines, killer):
+    stage_and_abort(engines, engines.run, killer.run)
+
+
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("journey", [move_all_the_way, stage_and_abort])
+@pytest.mark.parametrize("journey", [move_all_the_way, kill_an_abort, abort_a_killed_stage])
 @pytest.mark.parametrize("after", ["changes", pytest.param("requests", marks=pytest.mark.chaos)])
 def test_an_import_continues_after_a_kill(engines, journey, after):
     for number in count(1):
+        print(f"Killing after {number} {after}")
         killer = Killer(engines, number, counts_reads=after == "requests")
         journey(engines, killer)
         if not killer.has_killed:
             break
         engines.clear()
-    print(f"The command was killed after each of {number - 1} {after}.")
-    assert number > 10
+    assert number > 5

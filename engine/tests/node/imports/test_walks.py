@@ -41,7 +41,7 @@ def walk_to_end(theirs, seed, generator):
 
 
 @pytest.mark.parametrize("engines", ["one_node", "two_cells"], indirect=True)
-@pytest.mark.parametrize("seed", sample(range(300), in_ci=range(6)))
+@pytest.mark.parametrize("seed", sample(range(300), in_ci=range(8)))
 def test_a_walk_that_is_imported_halfway(engines, seed):
     generator = WideGenerator if seed % 2 else Generator
     print(*(file.decode() for file in generator(seed).files), sep="\n\n")
