@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
+from flowplane_engine.core.flow.command_limits import find_excess
 from flowplane_engine.core.records.requests import DirectMessage
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.node.camunda7.files import discard_files
@@ -93,7 +94,7 @@ class _Correlation:
         self.has_receivers = bool(subscriptions or processes)
         if not self.has_receivers:
             return []
-        if not self._cluster.is_upgraded:
+        if not self._cluster.is_upgraded or find_excess(self._variables, len(subscriptions) + len(processes)):
             # A client that leaves must not stop the message halfway, since nobody would learn of that.
             return await asyncio.shield(self._cluster.background.start(self._reach_each(subscriptions, processes)))
         body = self._body
@@ -114,7 +115,7 @@ class _Correlation:
         return results + [_describe_result("ProcessDefinition", "processInstance", it) for it in instances]
 
     async def _reach_each(self, subscriptions: list[Json], processes: list[str]) -> list[Json]:
-        """A leader of release 1.8.0 takes one receiver at a time, so an error says how far the message has come."""
+        """Send what a leader of release 1.8.0, or one command, cannot take at once. An error says how far it got."""
         results: list[Json] = []
         reached = set()
         try:

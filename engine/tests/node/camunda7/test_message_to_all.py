@@ -41,6 +41,18 @@ def test_one_receiver_without_room_keeps_it_from_all(ours, name):
     assert ours.get("task", processDefinitionKey=name) == ours.get("incident", processInstanceId=full) == []
 
 
+def test_a_message_beyond_one_commands_size_still_reaches_all(ours, name):
+    ours.deploy(model(name, RECEIVE, REVIEW))
+    for _ in range(6):
+        ours.start(name)
+    message = {"messageName": name, "all": True, "processVariables": values(text="x" * 3_000_000)}
+
+    response = ours.send("POST", "message", json=message)
+
+    assert response.status_code == 204
+    assert len(ours.get("task", processDefinitionKey=name)) == 6
+
+
 @pytest.mark.faults
 def test_it_works_during_an_upgrade_while_new_routes_wait(tmp_path):
     program = "-c", BEFORE_THE_UPGRADE
