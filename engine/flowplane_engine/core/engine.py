@@ -656,12 +656,12 @@ class Engine:
         self._ad_hoc.activate(key, elements, cancels_remaining=cancels_remaining)
         self._execution.run()
 
-    def cancel_instance(self, key: int) -> None:
+    def cancel_instance(self, key: int, skips_listeners: bool = False) -> None:
         """Cancel a process instance and everything in it."""
         instance = self._find_process_instance(key)
         check_can_end(instance)
         self._suspensions.discard(instance)
-        self._tokens.terminate(instance)
+        self._tokens.terminate(instance, skips_listeners=skips_listeners)
         self._execution.run()
 
     def cancel_instances(self, keys: MutableSequence[int]) -> int:

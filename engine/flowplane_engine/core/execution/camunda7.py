@@ -188,7 +188,14 @@ def complete_item(step: JuelStep, body: ElementInstance) -> bool:
     completed = body.entered_children - body.child_count + 1 - body.loop.terminated_count
     for name, value in _count_items(loop, len(body.loop.items) - body.loop.terminated_count, completed).items():
         step.set_at(body, name, value, is_local=True)
-    return loop.completion_condition is not None and loop.completion_condition.evaluate(step.context, "boolean")
+    if loop.completion_condition is None:
+        return False
+    # In Camunda 7, the item's other local variables have ended by now. Only a condition that fails there sees them.
+    step.host.leave_item(body, "loopCounter", loop.item_name)
+    with suppress(EvaluationError):
+        return bool(loop.completion_condition.evaluate(step.context, "boolean"))
+    step.host.instance = step.instance
+    return bool(loop.completion_condition.evaluate(step.context, "boolean"))
 
 
 def discount_failed_items(step: JuelStep, body: ElementInstance) -> None:

@@ -1,15 +1,17 @@
 """Undoes completed activities. Each becomes active again inside the throwing event, and its handler runs inside it.
 
 In a Camunda 8 model, one handler runs at a time. In a Camunda 7 model, the event starts all of them together, and
-gives each a position, by which `core.variables.scopes` knows it. A compensation that an earlier release has begun
-there continues one at a time.
+gives each a position, by which `core.variables.scopes` knows it. A compensation that has begun there before all nodes
+ran release 1.9.0 continues one at a time.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.execution.loops import ITEMS_AT_ONCE
 from flowplane_engine.core.records.events import CompensationStarted, Step
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.undo.instances import plan_kept_order
 from flowplane_engine.core.tables.instances import ELEMENT_BYTES
 from flowplane_engine.languages.bpmn.graph import Behavior
@@ -38,9 +40,9 @@ class Compensations:
             for activity in scope.kept.values()
             if activity_id in ("", activity.element.id)
         ]
-        if event.element.camunda7 is None:
+        if event.element.camunda7 is None or not self._tokens.can_use_format(OUTAGES_FORMAT):
             return lambda: self._start_in_turn(event, activities)
-        self._tokens.budgets.require_growth(event, ELEMENT_BYTES * _count_all_runs(activities))
+        self._tokens.budgets.require_growth(event, ELEMENT_BYTES * _count_first_runs(activities))
         return lambda: self._start_together(event, activities, is_named=bool(activity_id))
 
     def begin_turn(self, activity: ElementInstance) -> None:
@@ -54,12 +56,21 @@ class Compensations:
         else:
             self._start_in_turn(activity, list(activity.kept.values()))
 
+    def continue_runs(self, activity: ElementInstance) -> bool:
+        """Start further runs of a large loop's handler, and return whether it had any left. Raises `StepHeld`."""
+        if not ITEMS_AT_ONCE <= activity.entered_children < _count_runs(activity):
+            return False
+        self._tokens.budgets.require_growth(activity, ELEMENT_BYTES * ITEMS_AT_ONCE)
+        self._start_runs(activity)
+        return True
+
     def _start_in_turn(self, parent: ElementInstance, activities: list[ElementInstance]) -> None:
         self._reactivate(parent, activities)
         self._tokens.steps.append((parent, Step.CONTINUE))
 
     def _start_together(self, event: ElementInstance, activities: list[ElementInstance], *, is_named: bool) -> None:
-        activities = [activity for activity in activities if _count_all_runs([activity])]
+        require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+        activities = [activity for activity in activities if _count_first_runs([activity])]
         self._reactivate(event, activities)
         if not activities:
             self._tokens.steps.append((event, Step.CONTINUE))
@@ -69,16 +80,26 @@ class Compensations:
     def _start_handlers(self, activity: ElementInstance, *, is_named: bool = False) -> None:
         """Start an activity's own handler, and then those inside it, the latest first."""
         handler = activity.element.compensation_handler
-        inner = [kept for kept in activity.kept.values() if _count_all_runs([kept])]
+        inner = [kept for kept in activity.kept.values() if _count_first_runs([kept])]
         if is_named and handler is not None and activity.element.loop is None:
             # In Camunda 7, the name of such a subprocess stands only for its own handler.
             inner = []
         self._reactivate(activity, inner)
-        if handler is not None:
-            for position in range(_count_runs(activity)):
-                self._tokens.enter(activity, handler, position)
+        self._start_runs(activity)
         for kept in reversed(inner):
             self._start_handlers(kept)
+
+    def _start_runs(self, activity: ElementInstance) -> None:
+        handler = activity.element.compensation_handler
+        if handler is None:
+            return
+        first = activity.entered_children
+        count = _count_runs(activity)
+        for position in range(first, min(first + ITEMS_AT_ONCE, count)):
+            self._tokens.enter(activity, handler, position)
+        if activity.entered_children < count:
+            self._tokens.chains.note_items(count)
+            self._tokens.steps.append((activity, Step.CONTINUE))
 
     def _reactivate(self, parent: ElementInstance, activities: list[ElementInstance]) -> None:
         scope = None
@@ -103,8 +124,9 @@ def _count_runs(activity: ElementInstance) -> int:
     return 1
 
 
-def _count_all_runs(activities: Iterable[ElementInstance]) -> int:
-    return sum(_count_runs(activity) + _count_all_runs(activity.kept.values()) for activity in activities)
+def _count_first_runs(activities: Iterable[ElementInstance]) -> int:
+    """Count the handlers that the event's own step starts for these activities, and inside them."""
+    return sum(min(_count_runs(it), ITEMS_AT_ONCE) + _count_first_runs(it.kept.values()) for it in activities)
 
 
 def _list_covered_scopes(instance: ElementInstance) -> list[ElementInstance]:

@@ -394,6 +394,8 @@ class Execution:
         elif element.ad_hoc is not None and element.body is not None and not instance.is_compensating:
             self._ad_hoc.advance(instance)
         elif instance.is_compensating or element.behavior is not Behavior.LOOP:
+            if instance.is_compensating and self._compensations.continue_runs(instance):
+                return
             last = instance.last_child
             if last is None:
                 self._finish_next(instance)

@@ -83,6 +83,13 @@ class JuelHost:
             scope = self._find_scope(name, is_local=False)
             self._changed.setdefault(scope, {})[name] = Stored(bytes(value), (types or {}).get(name, ""))
 
+    def leave_item(self, loop: ElementInstance, *names: str) -> None:
+        """Go on at an item's loop, where expressions see only these of the item's variables."""
+        for name in names:
+            if value := self.get_variable(name, is_local=True):
+                self._changed.setdefault(loop, {})[name] = value
+        self.instance = loop
+
     def remove_variable(self, name: str, *, is_local: bool) -> None:
         """See `Host`. A model that calls this is refused."""
         raise EvaluationError("a variable cannot be removed: set it to null")

@@ -10,13 +10,14 @@ import msgspec
 
 from flowplane_engine.core.commands.timer_moves import TimerMove
 from flowplane_engine.languages.feel import due_time
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 from flowplane_engine.node.camunda7.external_tasks import RetriesBody
 from flowplane_engine.node.camunda7.former_ids import find_keys
 from flowplane_engine.node.camunda7.instructions import SkippingBody, add_start_instructions
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
-from flowplane_engine.node.gateway.camunda7.commands import Start
-from flowplane_engine.node.gateway.own_protocol import Lookup, SuspensionChange, TimerChange
+from flowplane_engine.node.gateway.camunda7.commands import CancelWithoutListeners, Start
+from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Lookup, SuspensionChange, TimerChange
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date
@@ -97,14 +98,19 @@ async def _submit_form(request: Camunda7Request, process_id: str, process_key: i
     return await request.cluster.run(0, start, await request.store(body.variables))
 
 
-# A cancellation never runs Camunda 7's listeners and output parameters, so it has nothing to skip.
+# A cancellation never runs output mappings, which is what `skipIoMappings` asks for.
 @route("DELETE", "/process-instance/{id}", parameters=(*_SKIPS, "failIfNotExists"))
 async def _cancel(request: Camunda7Request) -> None:
     request.refuse_flags("skipSubprocesses")
     must_exist = request.read_flag("failIfNotExists", default=True)
     cancel = with_statuses(request.cluster.handlers["CancelProcessInstance"])
     try:
-        await cancel(gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
+        if request.read_flag("skipCustomListeners"):
+            request.cluster.check_release()
+            call = Camunda7Call(request.key, msgspec.msgpack.encode(CancelWithoutListeners()), NO_VARIABLES)
+            await with_statuses(request.cluster.handlers["RunCamunda7"])(call)
+        else:
+            await cancel(gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
     except Refused as error:
         if must_exist or error.status is not HTTPStatus.NOT_FOUND:
             raise

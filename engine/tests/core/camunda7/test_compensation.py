@@ -1,5 +1,9 @@
 """What the comparison with Camunda 7 cannot show of compensation: order, restarts, repairs and earlier releases."""
 
+from itertools import accumulate
+
+from flowplane_engine.core.limits.host import StaticHost
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.events import CompensationStarted, ElementEntered, ElementLeft, Exit, JobCreated
 from tests.core.camunda7.build import (
     Camunda7,
@@ -85,3 +89,25 @@ def test_a_compensation_that_release_1_8_has_begun_finishes_by_its_rules():
     scenario.work("cancel", "after")
 
     assert scenario.results[key]["seat"] == "8"
+
+
+def test_the_earlier_rules_apply_until_all_nodes_are_upgraded():
+    scenario = Camunda7(TRIP)
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=6))
+    scenario.start({"items": [1, 2]})
+
+    scenario.work("decide", "refund", "land", "cancel", "after")
+
+    assert scenario.engine.state.format == 6
+
+
+def test_the_runs_for_a_large_loop_do_not_all_take_memory_at_once():
+    undo = node("serviceTask", "undo", c_expression="${count + 1}", c_resultVariable="count")
+    scenario = Camunda7(line(node("task", "book", repeat(True)), compensate(), beside=undo_with("book", undo)))
+
+    key = scenario.start({"items": [0] * 250, "count": 0})
+    scenario.wait(1)
+
+    moves = (type(event) for event in scenario.log if isinstance(event, ElementEntered | ElementLeft))
+    assert max(accumulate(1 if move is ElementEntered else -1 for move in moves)) < 250
+    assert scenario.results[key]["count"] == 250

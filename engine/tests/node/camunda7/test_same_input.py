@@ -1,6 +1,7 @@
 """Loose input that Camunda 7.24.0 accepts. In the suite `servers`, it must pass these tests too."""
 
 import pytest
+from tests.languages.bpmn.build import process, service_task, start
 from tests.node.camunda7.client import RECEIVE, assert_refused, external, model, typed, values
 
 CONVERTED = [
@@ -62,6 +63,16 @@ def test_a_cancellation_may_skip_listeners(api, instance):
     api.send("DELETE", f"process-instance/{instance}?skipCustomListeners=true")
 
     assert api.ids("process-instance", processInstanceIds=instance) == set()
+
+
+def test_a_cancellation_skips_the_listeners_of_a_camunda_8_model(ours, name):
+    ours.deploy(process(start(), service_task("work"), process_id=name, listeners={"cancel": name}))
+    path = f"process-instance/{ours.start(name)}?skipCustomListeners=true"
+
+    statuses = [ours.send("DELETE", path + more).status_code for more in ("", "", "&failIfNotExists=false")]
+
+    assert statuses == [204, 404, 204]
+    assert ours.fetch(name) == []
 
 
 def test_a_member_that_camunda_7_would_follow_is_not_ignored(ours, name):

@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 
 import pytest
-from tests.core.camunda7.build import chain, decisions, external, line, listener, node, parameters, table, tag
+from tests.core.camunda7.build import chain, decisions, external, line, listener, node, parameters, repeat, table, tag
 from tests.node.camunda7.client import REVIEW, model, values
 
 SET_FRAUD = "execution.setVariable('fraud', true)"
@@ -205,3 +205,14 @@ def test_a_priority_whose_variable_is_missing_is_zero(api, name):
     api.start(name)
 
     assert [task["priority"] for task in api.fetch(name)] == [0]
+
+
+@pytest.mark.parametrize("is_sequential", [False, True])
+def test_a_completion_condition_sees_the_item_but_not_its_inputs(api, name, is_sequential):
+    loop = repeat(is_sequential, tag("completionCondition", "${item == wanted}"))
+    api.deploy(line(check(name, parameters({"wanted": "other"}), loop), external("pay"), process_id=name))
+    instance = api.start(name, variables=values(items=["a", "a"], wanted="a"))
+
+    api.report(*api.fetch(name, limit=1), "complete")
+
+    assert list_topics(api, instance) == ["pay"]

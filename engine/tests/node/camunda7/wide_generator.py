@@ -43,6 +43,13 @@ class WideGenerator(Generator):
         interrupts = self._maybe(0.5)
         return self._occurrence(interrupts=interrupts, has_variables=has_messages), interrupts
 
+    def _guard(self, activity, place, *, has_escalations=False):
+        guarded = super()._guard(activity, place, has_escalations=has_escalations)
+        if 'isInterrupting="true"' in activity.xml:
+            # That its boundary events outlast an interrupting event subprocess is a documented difference.
+            return activity
+        return guarded
+
     def _catch(self, place):
         return self._element("intermediateCatchEvent", self._occurrence(), *self._settings(place))
 

@@ -209,6 +209,10 @@ class DeploymentContents(msgspec.Struct):
     exclusive: dict[int, ResourceKind]
 
 
+class CancelWithoutListeners(_Command):
+    """Cancels an instance at once, even if a Camunda 8 model has listeners for that."""
+
+
 class ReadModelFile(_Command):
     """Asks for the file of a version."""
 
@@ -220,6 +224,7 @@ Command: TypeAlias = (
     | Report
     | ReadErrorDetails
     | Start
+    | CancelWithoutListeners
     | Modify
     | Migrate
     | Deliver

@@ -30,6 +30,7 @@ _HANDLERS: Final[dict[type, Callable[[Partition, Camunda7Call, Any], Awaitable[b
     commands.Report: external_tasks.report,
     commands.ReadErrorDetails: external_tasks.read_error_details,
     commands.Start: instances.start,
+    commands.CancelWithoutListeners: instances.cancel_without_listeners,
     commands.Modify: changes.modify,
     commands.Migrate: changes.migrate,
     commands.Deliver: instances.deliver,

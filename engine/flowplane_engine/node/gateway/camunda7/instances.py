@@ -184,6 +184,12 @@ async def complete_task(partition: Partition, call: Camunda7Call, command: Compl
         return msgspec.json.encode(write_variables(instance.variables, instance.types))
 
 
+async def cancel_without_listeners(partition: Partition, call: Camunda7Call, _command: object) -> bytes:
+    """Cancel an instance."""
+    await partition.submit(partition.engine.cancel_instance, call.key, True)
+    return b""
+
+
 async def evaluate(partition: Partition, call: Camunda7Call, command: Evaluate) -> bytes:
     """Return a decision's result, as a list with the outputs of each matching rule."""
     _, evaluation, _ = await partition.submit(
