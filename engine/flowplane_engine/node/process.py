@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import signal
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.core.state.listings import count_user_tasks
@@ -14,7 +15,7 @@ from flowplane_engine.node.audit.change_journal import ChangeJournal
 from flowplane_engine.node.audit.lease_guard import guard_server
 from flowplane_engine.node.backup.archiving import Archiver
 from flowplane_engine.node.backup.cell_archive import CellArchive
-from flowplane_engine.node.backup.erasures import ErasureCopy
+from flowplane_engine.node.backup.erasures import ErasureCopy, needs_peer_erasures
 from flowplane_engine.node.backup.routes import BackupRoutes
 from flowplane_engine.node.backup.view_data import ViewData
 from flowplane_engine.node.backup.writer import BackupWriter
@@ -317,12 +318,13 @@ def _make_node(
     capacity = Capacity(
         DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes, settings.memory_size_bytes
     )
+    needs_peers = partial(needs_peer_erasures, versions, settings)
     if log_server is not None:
-        return SingleNode(folder, log_server, capacity, clock, needs_peer_erasures=settings.needs_peer_erasures)
+        return SingleNode(folder, log_server, capacity, clock, needs_peer_erasures=needs_peers)
     # Import lazily to save memory on single nodes.
     from flowplane_engine.node.cluster.node import ClusterNode  # noqa: PLC0415
 
-    return ClusterNode(settings, folder, versions.current, capacity)
+    return ClusterNode(settings, folder, versions.current, capacity, needs_peer_erasures=needs_peers)
 
 
 def _join_cells(node: Node, settings: Settings, folder: DataFolder, versions: DataVersions) -> CellExchange | None:

@@ -120,11 +120,6 @@ class Settings:
         return [token_version_of(audience) for audience in (self.audience, *self.earlier_audiences)]
 
     @property
-    def needs_peer_erasures(self) -> bool:
-        """Whether only another cell can tell this one what was erased, after a loss of data."""
-        return self.has_view and self.store is None and self.layout.cells > 1
-
-    @property
     def may_move(self) -> bool:
         """Whether the cluster takes part in moves."""
         return self.prefetch is not None or self.placement is not None

@@ -169,6 +169,8 @@ class ViewProcess:
         # This is usually short, so requests wait for it. After that time, those that could show the data are refused.
         with suppress(TimeoutError):
             await asyncio.wait_for(self._wait_until_erased(view), PATIENCE_SECONDS)
+        # An erasure that is merely unfinished has not yet promised that its data is gone.
+        self._may_have_erased_data &= view.erasures.may_be_undone
         view.repairs.delete_unconfirmed()
         if self._progress.sealed_for:
             return

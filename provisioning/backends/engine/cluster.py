@@ -204,6 +204,8 @@ def _find_reported_loss(reports: Iterable[NodeReport]) -> DataLoss | None:
     if not losses:
         return None
     best = min(losses, key=lambda loss: (len(loss.absent_nodes), -len(loss.surviving_nodes)))
+    # Only the node that was asked to continue knows this.
+    best = replace(best, lacks_erasures=any(loss.lacks_erasures for loss in losses))
     is_agreed = all(loss is not None and loss.next_node == best.next_node for loss in reported)
     return best if is_agreed else replace(best, next_node=None)
 

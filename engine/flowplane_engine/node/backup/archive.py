@@ -134,8 +134,10 @@ class Archive:
             self._check_owner()
             self._bucket.upload(self._keys.erasures(self._cell), self._folder / ERASURES_FILE)
 
-    def download_erasures(self) -> None:
+    def download_erasures(self, *, needs_backup: bool = False) -> None:
         """Copy the erasures into the folder, if the store has any."""
+        if needs_backup and not self._bucket.list_folder(f"{self._keys.prefix}/"):
+            raise TransferFailed(Reason.BACKUP_MISSING)
         if erasures := self._bucket.read(self._keys.erasures(self._cell), _MAX_ERASURES_BYTES):
             (self._folder / ERASURES_FILE).write_bytes(erasures)
 

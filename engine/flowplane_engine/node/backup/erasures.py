@@ -12,6 +12,7 @@ from flowplane_engine.core.commands.erased_trees import list_root_keys, mark_era
 from flowplane_engine.node.backup.contents import ERASURES_FILE, Reason, TransferFailed
 from flowplane_engine.node.backup.outcome import run_transfer
 from flowplane_engine.node.backup.transfer import DownloadErasures, StoreErasures, Transfer
+from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.protocol.erasures import Erasure, decode_erasures, make_digest
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.storage.backup_location import Source
@@ -179,6 +180,25 @@ async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> byte
         return decrypt_erasures(folder, settings, settings.store.prefix)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
+
+
+async def needs_peer_erasures(versions: DataVersions, settings: Settings) -> bool:
+    """Return whether only another cell can tell this one what was erased. Raises `Unavailable` or `OSError`."""
+    if not settings.has_view or settings.layout.cells == 1:
+        return False
+    if settings.store is None:
+        return True
+    folder = versions.make_scratch_folder()
+    try:
+        # A store gets the erasures only with the first backup.
+        await Transfer(DownloadErasures(needs_backup=True), settings.store, str(folder), settings.layout.cell).run()
+    except TransferFailed as error:
+        if error.reason is not Reason.BACKUP_MISSING:
+            raise Unavailable("The backup store has not answered.") from None
+        return True
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+    return False
 
 
 def decrypt_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | None:

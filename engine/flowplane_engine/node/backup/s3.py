@@ -50,7 +50,7 @@ def _run(transfer: Transfer) -> None:
         case StoreErasures():
             archive.store_erasures()
         case DownloadErasures():
-            archive.download_erasures()
+            archive.download_erasures(needs_backup=task.needs_backup)
         case Download():
             if task.continues:
                 _wait_for_backup(archive, task.source.number)

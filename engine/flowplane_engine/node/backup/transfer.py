@@ -52,6 +52,8 @@ class StoreErasures(msgspec.Struct, frozen=True, tag="StoreErasures"):
 class DownloadErasures(msgspec.Struct, frozen=True, tag="DownloadErasures"):
     """Download the erasures, without any backup."""
 
+    needs_backup: bool = False
+
 
 class Transfer(msgspec.Struct, frozen=True):
     """A task for the subprocess, which takes its input from a folder and leaves its result there."""

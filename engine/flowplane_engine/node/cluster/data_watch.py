@@ -13,7 +13,7 @@ from flowplane_engine.storage.continuation import COMPLETE_FILE, Continuation
 from flowplane_engine.storage.conversion import Conversion
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Awaitable, Callable, Collection
 
     from flowplane_engine.node.cells.other_cells import OtherCells
     from flowplane_engine.node.cluster.heartbeats import Peers
@@ -42,7 +42,7 @@ class DataWatch:
         cells: OtherCells,
         *,
         requires_data: bool,
-        needs_peer_erasures: bool,
+        needs_peer_erasures: Callable[[], Awaitable[bool]],
     ) -> None:
         self._folder = folder
         self._replicas = replicas

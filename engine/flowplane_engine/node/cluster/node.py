@@ -47,7 +47,7 @@ from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.support.times import DAY
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Awaitable, Callable, Mapping
 
     from flowplane_engine.node.management_server import Query, Routes
     from flowplane_engine.node.partitions.capacity import Capacity
@@ -73,7 +73,15 @@ class ClusterNode(Node):
 
     replicas: Mapping[int, ClusterReplica]
 
-    def __init__(self, settings: Settings, folder: DataFolder, origin: Origin, capacity: Capacity) -> None:
+    def __init__(
+        self,
+        settings: Settings,
+        folder: DataFolder,
+        origin: Origin,
+        capacity: Capacity,
+        *,
+        needs_peer_erasures: Callable[[], Awaitable[bool]],
+    ) -> None:
         """Join a cluster with the data in a folder that this node has opened."""
         cluster = settings.cluster
         layout = folder.layout
@@ -103,7 +111,7 @@ class ClusterNode(Node):
             self._peers,
             self.cells,
             requires_data=settings.requires_data,
-            needs_peer_erasures=settings.needs_peer_erasures,
+            needs_peer_erasures=needs_peer_erasures,
         )
         if self._link.lacks_log:
             self._data.note_missing_log()

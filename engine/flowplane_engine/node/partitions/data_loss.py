@@ -14,7 +14,7 @@ from flowplane_engine.storage.continuation import Continuation
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from flowplane_engine.node.cells.other_cells import OtherCells
     from flowplane_engine.node.management_server import Query
@@ -66,10 +66,11 @@ class LossDecision:
         find_loss: Callable[[], DataLoss | None],
         save_memory: Callable[[], None] = lambda: None,
         *,
-        needs_peer_erasures: bool,
+        needs_peer_erasures: Callable[[], Awaitable[bool]] | None,
     ) -> None:
         """`save_memory` stores what only this process has. It may raise `OSError`."""
         self._needs_peer_erasures = needs_peer_erasures
+        self._lacked_erasures = False
         self._folder = folder
         self._cells = cells
         self._erasures = PeerErasures(cells, folder.path)
@@ -82,7 +83,7 @@ class LossDecision:
         """Return the member `data_loss` of the node's status."""
         if (loss := self._find_loss()) is None:
             return None
-        lacks_erasures = self._needs_peer_erasures and not self._erasures.list_intact_nodes()
+        lacks_erasures = self._lacked_erasures and not self._erasures.list_intact_nodes()
         return asdict(loss) | {"lacks_erasures": lacks_erasures}
 
     def exit_if_decided(self) -> None:
@@ -103,15 +104,16 @@ class LossDecision:
         if loss.next_node != node_id:
             return json_response({"error": _explain_refusal(loss), "node_id": loss.next_node}, HTTPStatus.CONFLICT)
         try:
-            has_erasures = await self._erasures.fetch() or not self._needs_peer_erasures
-            if not has_erasures and without_erasures == "no":
+            is_settled = await self._erasures.fetch() or without_erasures == "yes"
+            if not is_settled and self._needs_peer_erasures and await self._needs_peer_erasures():
+                self._lacked_erasures = True
                 return json_response({"error": "erasures_unknown", "node_id": node_id}, HTTPStatus.CONFLICT)
             if self._find_loss() != loss:
                 return NOT_READY
             self._save_memory()
             self._continuation.decide(self._folder.last_positions, is_last=loss.surviving_nodes == [node_id])
         except Unavailable:
-            logger.warning("decision_not_stored reason=another cell has not sent its erasures")
+            logger.warning("decision_not_stored reason=the store or another cell has not sent its erasures")
             return NOT_READY
         except OSError as error:
             logger.error("decision_not_stored reason=%s", error.strerror)

@@ -21,6 +21,8 @@ from flowplane_engine.support.exit_codes import Problem
 from flowplane_engine.support.file_errors import find_lack
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from flowplane_engine.node.management_server import Routes
     from flowplane_engine.node.partitions.capacity import Capacity
     from flowplane_engine.storage.folder import DataFolder
@@ -43,7 +45,7 @@ class SingleNode(Node):
         capacity: Capacity,
         clock: EngineClock,
         *,
-        needs_peer_erasures: bool = False,
+        needs_peer_erasures: Callable[[], Awaitable[bool]] | None = None,
     ) -> None:
         """Keep the partitions in a folder that this node has opened."""
         self._logs = PrivateLogs(server, folder.last_positions)

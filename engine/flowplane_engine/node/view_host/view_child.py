@@ -68,7 +68,8 @@ RESPONSE_SECONDS: Final = 10.0
 _REPORTED_CHANGES: Final = ("exports", "rebuild", "connectors", "monitors")
 _SILENCE_SECONDS: Final = 120.0
 # An erasure rewrites the view's files, during which the view is silent.
-_MIN_REWRITTEN_BYTES_PER_SECOND: Final = 16 * 1024 * 1024
+_REWRITTEN_BYTES_PER_SECOND: Final = 16 * 1024 * 1024
+_SLOWEST_REWRITTEN_BYTES_PER_SECOND: Final = 1024 * 1024
 _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 
 
@@ -120,6 +121,7 @@ class ViewChild:
 
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
+        self._rewrite_rate: float = _REWRITTEN_BYTES_PER_SECOND
         self.lag = HistoryLag(lambda: sum(replica.log.last_position for replica in node.replicas.values()))
         self.is_active = not node.layout.is_cluster
         self.has_current_standby = False
@@ -389,8 +391,13 @@ class ViewChild:
         while True:
             self.has_news.clear()
             self._asked_at = time.monotonic()
-            async with asyncio.timeout(_SILENCE_SECONDS + self.stored.used_bytes / _MIN_REWRITTEN_BYTES_PER_SECOND):
-                progress = await self._report_once(channel)
+            try:
+                async with asyncio.timeout(_SILENCE_SECONDS + self.stored.used_bytes / self._rewrite_rate):
+                    progress = await self._report_once(channel)
+            except TimeoutError:
+                # On a slow disk, the next view would be ended during the same rewrite.
+                self._rewrite_rate = max(self._rewrite_rate / 4, _SLOWEST_REWRITTEN_BYTES_PER_SECOND)
+                raise
             if self.is_dozing:
                 return
             self._channel = channel

@@ -8,12 +8,16 @@ from flowplane_engine.storage.folder import DataFolder
 from flowplane_engine.storage.known_states import KnownStates
 from tests.core.partitions import key_at
 from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.node.backup.conftest import prefix, store
+from tests.node.backup.store import back_up
 from tests.node.cells.cells import Cells
 from tests.node.cluster.lost_disks import ask_to_continue, decide_to_continue, wait_for_refusal
 from tests.node.process import has_unhandled_failure
 from tests.view.client import ViewClient
 from tests.view.programs import CRASHING_VIEW
 from tests.view.shared_settings.parts import CellClient
+
+__all__ = ["prefix", "store"]
 
 pytestmark = pytest.mark.faults
 
@@ -160,8 +164,8 @@ def test_a_first_cell_continues_alone_only_if_a_person_insists_and_later_gets_it
         kept = erase_after_copy(cluster, 1)
         wait_for_refusal(cluster.cell(1), next_node=0)
         cluster.kill_cell(2)
-        assert cluster.nodes[0].status()["data_loss"]["lacks_erasures"]
         assert ask_to_continue(cluster.nodes[0]) == (409, {"error": "erasures_unknown", "node_id": 0})
+        assert cluster.nodes[0].status()["data_loss"]["lacks_erasures"]
         assert ask_to_continue(cluster.nodes[0], "?without_erasures=perhaps")[0] == 400
         assert decide_to_continue(cluster, 0, "?without_erasures=yes")["unreachable_cells"] == [2]
 
@@ -169,6 +173,19 @@ def test_a_first_cell_continues_alone_only_if_a_person_insists_and_later_gets_it
 
         with CellClient(cluster.nodes[0].port, retries=True) as client:
             cluster.wait_until(lambda: client.keys() == [kept])
+
+
+@pytest.mark.parametrize(("has_backup", "status"), [(False, 409), (True, 200)])
+def test_a_store_stands_in_for_another_cell_only_with_a_backup(tmp_path, prefix, has_backup, status):
+    with Cells(tmp_path, "--view", "yes", *prefix.options) as cluster:
+        cluster.deploy()
+        if has_backup:
+            assert back_up(cluster.nodes[0]) == "done"
+        lose_folders(cluster, 1)
+        wait_for_refusal(cluster.cell(1), next_node=0)
+        cluster.kill_cell(2)
+
+        assert ask_to_continue(cluster.nodes[0])[0] == status
 
 
 def test_no_decision_is_stored_while_another_cell_is_slow_to_send_its_erasures(tmp_path):

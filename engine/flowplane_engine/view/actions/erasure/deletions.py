@@ -41,6 +41,8 @@ class DeletionCollector:
     """
 
     def __init__(self, database: sqlite3.Connection) -> None:
+        # For each restore, the time up to which deletions were forgotten by then.
+        database.execute("CREATE TABLE IF NOT EXISTS forgotten_deletions (restored_at INTEGER PRIMARY KEY, time INT)")
         self.open_id = ""
         self._database = database
         self._opened_at = 0.0
@@ -54,6 +56,12 @@ class DeletionCollector:
             entries.put(erasure)
             self._opened_at, self._rebuilds = time.monotonic(), count_rebuilds(self._database)
         self.open_id = erasure.id
+
+    def note_restores(self, erasures: list[Erasure]) -> None:
+        """Store for a new restore which deletions it cannot repeat."""
+        forgotten_until = max((it.forgotten_until for it in erasures), default=0)
+        query = "INSERT OR IGNORE INTO forgotten_deletions SELECT until, ? FROM undone_periods"
+        self._database.execute(query, (forgotten_until,))
 
     def close_if_due(self, entries: Entries[Erasure]) -> None:
         """End the collecting, also if a rebuild may have brought the rows back. Raises `OSError`."""
@@ -91,7 +99,12 @@ def _merge(entries: Entries[Erasure], erasures: list[Erasure], limit: int = 0) -
         counts.update(erasure.counts)
     created_at = max(it.created_at for it in erasures)
     merged = replace(erasures[-1], roots=dict(roots[-limit:]), counts=dict(counts), created_at=created_at)
-    times = [it.created_at for it in erasures for _ in it.roots]
+    batches = (batch for it in erasures for batch in it.batches or [(it.created_at, len(it.roots))])
+    times = [made_at for made_at, count in batches for _ in range(count)]
+    if limit:
+        merged = replace(merged, batches=tuple(Counter(times[-limit:]).items()))
+    else:
+        merged = replace(merged, batches=())
     forgotten_until = max([*times[:-limit], *(it.forgotten_until for it in erasures)])
     places = frozenset(place for it in erasures for place in it.quoted_places)
     entries.exchange({it.id for it in erasures}, replace(merged, quoted_places=places, forgotten_until=forgotten_until))

@@ -42,6 +42,9 @@ _REPLICATION_SECONDS: Final = 1.5
 _MAX_PAUSE_SECONDS: Final = 60.0
 # The view answers nothing while it rewrites its files, so it then rests this many times as long.
 _REST_FACTOR: Final = 5
+# Clients may delete instances all day, so after a long rewrite their deletions wait much longer for the next one.
+_LONG_REWRITE_SECONDS: Final = 30.0
+_DELETIONS_REST_FACTOR: Final = 100
 # Precedes a mark whose rows are deleted, although the files may not be rewritten yet.
 _ROWS_ONLY: Final = "rows:"
 _NOT_REWRITTEN: Final = (
@@ -80,6 +83,8 @@ class Erasures:
         database.execute("CREATE TABLE IF NOT EXISTS applied_erasures (id INTEGER PRIMARY KEY, mark TEXT)")
         # These have matched restored rows before this view could store their progress.
         database.execute("CREATE TABLE IF NOT EXISTS reopened_erasures (id TEXT PRIMARY KEY)")
+        # The count of rebuilds at which all erasures were last applied. A restore counts as a rebuild.
+        database.execute("CREATE TABLE IF NOT EXISTS erased_rebuilds (id INTEGER PRIMARY KEY, count INT)")
         self._rewritten: set[str] = set()
         self._obstacle = ""
         self.is_active = False
@@ -98,6 +103,7 @@ class Erasures:
         self._erased_mark = ""
         self._checked_event = 0
         self._rests_until = 0.0
+        self._deletions_wait_until = 0.0
         self._collector = DeletionCollector(database)
         self._has_erased = asyncio.Event()
         self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
@@ -112,8 +118,24 @@ class Erasures:
         """Return all that apply to the view's files, also those of a restore that are not stored yet."""
         return [it for it in (*self.entries.values(), *self._restored.entries) if not it.is_logs_only]
 
+    @property
+    def may_be_undone(self) -> bool:
+        """Whether older data has replaced the tables since all erasures were last applied to them."""
+        query = "SELECT 1 FROM erased_rebuilds WHERE count = ?"
+        return not self._database.execute(query, (count_rebuilds(self._database),)).fetchone()
+
+    def _note_if_applied(self) -> None:
+        if self.may_be_undone and not self._has_rows_to_erase():
+            self._database.execute("REPLACE INTO erased_rebuilds VALUES (0, ?)", (count_rebuilds(self._database),))
+
+    def _has_rows_to_erase(self) -> bool:
+        erasures = self.list_with_restored()
+        mark = self._make_mark(erasures)
+        return bool(erasures) and not (self._is_applied(mark) or self._is_applied(_ROWS_ONLY + mark))
+
     def add(self, *erasures: Erasure) -> None:
         """Store erasures, and begin with them. Raises `OSError`."""
+        self._note_if_applied()
         self.entries.put_all(erasures)
         self._has_news.set()
         self.on_add()
@@ -150,6 +172,7 @@ class Erasures:
         roots = {make_digest(erasure.secret, name_deletion(key)): start for key, start in starts.items()}
         if not self._cells.is_first:
             erasure = replace(erasure, quoted_places=list_quoted_places(self._database, list(starts)))
+        self._note_if_applied()
         self._collector.add(self.entries, replace(erasure, roots=roots, counts=counts, is_deletion=True))
         self._has_news.set()
         # If the removal fails, the next pass must not wait.
@@ -183,7 +206,11 @@ class Erasures:
 
     async def prepare(self) -> None:
         """Delete what a restore has brought back, before a client or an export can read it."""
+        if self._restored.entries:
+            self._database.execute("DELETE FROM erased_rebuilds")
+        self._note_if_applied()
         erasures = self.list_with_restored()
+        self._collector.note_restores(erasures)
         if erasures and not self._is_applied(self._make_mark(erasures)):
             eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_sources))
             await eraser.erase_instances(None)
@@ -197,14 +224,15 @@ class Erasures:
     async def wait_until_erased(self) -> None:
         """Return when the engine has also given up the running instances and messages that `prepare` has left."""
         self._collector.open_id = ""
-        while (erasures := self.list_with_restored()) and not self._are_rows_gone(self._make_mark(erasures)):
+        while self._has_rows_to_erase():
             self._has_erased.clear()
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._has_erased.wait(), _INTERVAL_SECONDS)
 
     async def wait_for_copies(self) -> None:
-        """Return when the rows are gone that the first cell's erasures name."""
-        while any(it.cell_times and not it.erased_at for it in self.entries.values()):
+        """Return when the rows are gone that the first cell's present erasures name."""
+        known = {it.id for it in self.entries.values() if it.cell_times}
+        while any(it.id in known and not it.erased_at for it in self.entries.values()):
             await asyncio.sleep(_INTERVAL_SECONDS)
 
     def _reopen(self) -> None:
@@ -234,6 +262,7 @@ class Erasures:
             if not await self._erase(erasures):
                 return
             self._database.execute("REPLACE INTO applied_erasures VALUES (1, ?)", (_ROWS_ONLY + mark,))
+            self._note_if_applied()
             # A long rewrite may cost this view its role. Its successor must have learned of the deletion by then.
             self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
         self._erased_mark = mark
@@ -243,7 +272,7 @@ class Erasures:
         self._note(
             [it.id for it in self.entries.values() if it.id in erased and not it.erased_at], erased_at=read_wall_ms()
         )
-        if not self._is_applied(mark) and time.monotonic() >= self._rests_until and await self._rewrite_files():
+        if not self._is_applied(mark) and self._has_rested() and await self._rewrite_files():
             self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
             if not self.is_active:
                 # A standby that only was late must not reopen them when it takes over.
@@ -272,9 +301,6 @@ class Erasures:
     def _is_applied(self, mark: str) -> bool:
         return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
 
-    def _are_rows_gone(self, mark: str) -> bool:
-        return self._is_applied(mark) or self._is_applied(_ROWS_ONLY + mark)
-
     async def _erase(self, erasures: list[Erasure]) -> bool:
         search = Search(erasures, self._key_sources)
         node = self._node if self.is_active else None
@@ -293,13 +319,21 @@ class Erasures:
         self._note(search.conflicts, has_key_conflict=True)
         return is_done
 
+    def _has_rested(self) -> bool:
+        unclean = [it for it in self.entries.values() if not it.clean_at and not self._is_rewritten(it)]
+        is_routine = bool(unclean) and all(it.is_deletion or it.deleted_elsewhere for it in unclean)
+        return time.monotonic() >= max(self._rests_until, self._deletions_wait_until if is_routine else 0)
+
     async def _rewrite_files(self) -> bool:
         async with self._scans.pausing():
             started_at = time.monotonic()
             spare_bytes = self._follower.progress.spare_bytes
             files = [self._database, *([self._events.database] if self._events.exists else [])]
             is_done = all(rewrite_file(it, spare_bytes) for it in files)
-        rest = _REST_FACTOR * (time.monotonic() - started_at)
+        seconds = time.monotonic() - started_at
+        if seconds > _LONG_REWRITE_SECONDS:
+            self._deletions_wait_until = time.monotonic() + _DELETIONS_REST_FACTOR * seconds
+        rest = _REST_FACTOR * seconds
         self._rests_until = time.monotonic() + (rest if is_done else max(rest, _MAX_PAUSE_SECONDS))
         self._obstacle = "" if is_done else _NOT_REWRITTEN
         return is_done

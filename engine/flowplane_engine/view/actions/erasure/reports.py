@@ -86,11 +86,10 @@ def describe_erasure(request: ErasureRequest, erasure: Erasure) -> schemas.Erasu
 
 
 def _describe_forgotten(request: ErasureRequest, erasure: Erasure) -> list[str]:
-    until = erasure.forgotten_until
-    query = "SELECT min(since) FROM undone_periods WHERE ? BETWEEN since AND until"
-    if until and (since := request.database.execute(query, (until,)).fetchone()[0]):
-        return [_FORGOTTEN.format(to_datetime(since), to_datetime(until))]
-    return []
+    if not erasure.forgotten_until:
+        return []
+    query = "SELECT since, time FROM undone_periods JOIN forgotten_deletions ON restored_at = until WHERE since <= time"
+    return [_FORGOTTEN.format(*map(to_datetime, period)) for period in request.database.execute(query)]
 
 
 def list_cell_reports(request: ErasureRequest) -> CellReports:

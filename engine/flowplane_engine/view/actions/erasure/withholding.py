@@ -14,7 +14,7 @@ _OPEN_PATHS: Final = frozenset(
 _OPEN_CELL_ROUTES: Final = ("POST /cleanings", "POST /shared-settings")
 _WITHHELD: Final = (
     "The history shows nothing until it has removed erased data, which a restore may have brought back. "
-    "The engine is not affected. If this lasts, give the cluster more disk space, or shorten its retention."
+    "Other instances go on. If this lasts, give the cluster more disk space, or shorten its retention."
 )
 
 

@@ -419,16 +419,20 @@ def test_a_view_that_only_has_its_files_to_rewrite_withholds_nothing_after_a_res
 @pytest.mark.parametrize(("restored_to", "is_reported"), [(1000, True), (3000, False)])
 def test_a_restore_from_before_a_forgotten_deletion_is_reported(scenario, monkeypatch, restored_to, is_reported):
     monkeypatch.setattr(deletions, "COLLECTING_SECONDS", 0)
-    monkeypatch.setattr(deletions, "MAX_REMEMBERED", 1)
-    entries = scenario.view.erasures.entries
-    for created_at in (2000, 4000, 6000):
-        entries.put_all(
-            [replace(it, clean_at=1, created_at=min(it.created_at, created_at - 2000)) for it in entries.values()]
-        )
-        delete(scenario, run(scenario))
-        apply(scenario)
+    monkeypatch.setattr(deletions, "MAX_REMEMBERED", 2)
+    erasures = scenario.view.erasures
 
-    scenario.database.execute("INSERT INTO undone_periods VALUES (?, ?)", (restored_to, scenario.now))
+    def delete_at(*times):
+        for time in times:
+            delete(scenario, run(scenario))
+            apply(scenario)
+            (new,) = (it for it in erasures.entries.values() if not it.clean_at)
+            erasures.entries.put(replace(new, clean_at=1, created_at=time))
+
+    delete_at(2000, 4000, 6000, 7000)
+    scenario.database.execute("INSERT INTO undone_periods VALUES (?, 8000)", (restored_to,))
+    asyncio.run(erasures.prepare())
+    delete_at(9000, 9001, 9002, 9003)
 
     assert ("no longer remembers" in str(scenario.ask("erasures"))) is is_reported
 
@@ -438,3 +442,15 @@ def test_a_file_of_five_gibibytes_is_rewritten_if_there_is_room(scenario, monkey
     monkeypatch.setattr(removal, "measure_bytes", lambda _: (5 * 2**30, 0))
 
     assert removal.rewrite_file(scenario.view.events.database, spare_gib * 2**30) is is_rewritten
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_only_older_data_makes_an_unfinished_deletion_withhold_the_history(scenario, is_rebuilt):
+    delete(scenario, run(scenario))
+    if is_rebuilt:
+        clear_tables(scenario.database)
+    scenario.restart()
+
+    asyncio.run(scenario.view.erasures.prepare())
+
+    assert scenario.view.erasures.may_be_undone is is_rebuilt
