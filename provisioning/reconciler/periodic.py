@@ -28,6 +28,7 @@ from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Orphan, Region
 from provisioning.services import backups, orphans, regions, retained_volumes, stale_database
+from provisioning.services.operator.lost_withdrawals import list_withdrawals, repeat_withdrawals
 from provisioning.services.stores import store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import tokens
@@ -118,7 +119,7 @@ def sync_region_records() -> None:
             continue
         with _error_boundary(region, "could not compare the record of region %s"):
             regions.record_reachable(region)
-            if stale_database.detect_stale(region, response):
+            if stale_database.detect_stale(region, response, repeat_withdrawals):
                 logger.error("the database is stale according to region %s; reconciliation is paused", region.slug)
             sequences[region.slug] = response.get("beat")
             regions.record_releases(region, executor.backend_of(region.slug, region.backend).installed_releases())
@@ -128,6 +129,9 @@ def sync_region_records() -> None:
     if not behind:
         return
     record = stale_database.build_region_record(sequence, [region.slug for region in behind])
+    record["withdrawals"] = list_withdrawals(
+        stale_database.CREDENTIAL_HISTORY, limit=stale_database.MAX_RECORDED_CREDENTIALS
+    )
     for region, error in call_regions(behind, lambda backend: backend.write_region_record(record)):
         _log_if_error(region, error, "could not write the record of region %s: %s")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from datetime import timedelta
 from typing import Any
 
@@ -18,7 +18,6 @@ from provisioning.domain.enums import OPEN_STATES, OperationKind, PauseReason, S
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import CaseStage, Cluster, Installation, Move, Orphan, Region, SanctionCase
 from provisioning.services import orphans
-from provisioning.services.lost_withdrawals import list_withdrawals, repeat_withdrawals
 from provisioning.services.operations import open_operation, supersede_operations
 from tenants import audit
 from tenants import selectors as tenancy_read
@@ -41,6 +40,9 @@ MAX_RECORDED_CREDENTIALS = 5000
 # A fencing token higher than any that a region may have seen from a newer database. A cluster is reconciled far less
 # than once a second, so Unix time stays ahead of its token however often the database is restored.
 _FAST_FORWARDED_TOKEN = Greatest(F("fencing_token") + 1, Cast(Extract(Now(), "epoch"), BigIntegerField()))
+
+# `operator.lost_withdrawals.repeat_withdrawals`. It is passed in, because operators' actions depend on this module.
+_Repeat = Callable[[Mapping[str, list[str]]], list[list[str]]]
 
 
 def record_action() -> None:
@@ -90,14 +92,13 @@ def _shift_timestamps(jump: timedelta) -> None:
 
 
 def build_region_record(sequence: int, slugs: Collection[str]) -> dict[str, Any]:
-    """Return the record to store in these regions: the sequence number and recent changes of access, without secrets.
+    """Return the record to store in these regions: the sequence number and recent credential changes, without secrets.
 
-    First records that this sequence number is being sent to them. Three statements; idempotent.
+    First records that this sequence number is being sent to them. Two statements; idempotent.
     """
     Region.objects.filter(pk__in=slugs).update(sequence=Greatest("sequence", sequence))
     credentials = tenancy_read.access_changed_within(CREDENTIAL_HISTORY, limit=MAX_RECORDED_CREDENTIALS)
-    withdrawals = list_withdrawals(CREDENTIAL_HISTORY, limit=MAX_RECORDED_CREDENTIALS)
-    return {"beat": sequence, "sent_to": sorted(slugs), "credentials": credentials, "withdrawals": withdrawals}
+    return {"beat": sequence, "sent_to": sorted(slugs), "credentials": credentials}
 
 
 def is_stale() -> bool:
@@ -105,7 +106,7 @@ def is_stale() -> bool:
     return Installation.objects.filter(stale_since__isnull=False).exists()
 
 
-def detect_stale(region: Region, record: Mapping[str, Any]) -> bool:
+def detect_stale(region: Region, record: Mapping[str, Any], repeat: _Repeat | None = None) -> bool:
     """Mark the database as stale and return True if a region holds a higher sequence number than it was sent.
 
     Read the region's record before calling, so that any number in it is already stored here as sent. The comparison
@@ -120,7 +121,7 @@ def detect_stale(region: Region, record: Mapping[str, Any]) -> bool:
         known = Installation.objects.filter(pk=1).values_list("sequence", flat=True).first() or 0
     if received <= known:
         return False
-    mark_stale(record)
+    mark_stale(record, repeat)
     # All clusters are paused now, so other regions need not report the same restore. A higher number still triggers
     # detection.
     Region.objects.filter(sequence__gt=0, sequence__lt=received).update(sequence=received)
@@ -128,7 +129,7 @@ def detect_stale(region: Region, record: Mapping[str, Any]) -> bool:
 
 
 @transaction.atomic
-def mark_stale(record: Mapping[str, Any] | None = None) -> None:
+def mark_stale(record: Mapping[str, Any] | None = None, repeat: _Repeat | None = None) -> None:
     """Mark the database as stale, pause all clusters, hold the numbers of invoices, and withdraw access again.
 
     A cluster whose observed state matches its desired state is unpaused automatically. All other clusters, and all
@@ -148,7 +149,7 @@ def mark_stale(record: Mapping[str, Any] | None = None) -> None:
     hold_numbers()
     # Revoked logins and used refresh tokens would work again.
     Login.objects.all().delete()
-    row.report = _repeat_and_report(record or {}, row.report)
+    row.report = _repeat_and_report(record or {}, row.report, repeat)
     row.save()
     row.refresh_from_db()
     audit.record(SYSTEM, action="installation.set_back", target=row)
@@ -161,10 +162,10 @@ def _forget_moves() -> None:
     Move.objects.filter(has_old_engine=True).update(has_old_engine=False)
 
 
-def _repeat_and_report(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> dict[str, Any]:
+def _repeat_and_report(record: Mapping[str, Any], earlier: Mapping[str, Any], repeat: _Repeat | None) -> dict[str, Any]:
     """Withdraw again what a region's record lists, and return the report."""
     secrets = _compare_secrets(record)
-    failures = repeat_withdrawals(record.get("withdrawals", {}))
+    failures = repeat(record.get("withdrawals", {})) if repeat else []
     # The record of an earlier release has no withdrawals.
     remaining = _compare_secrets(record)
     secrets = [it if it in remaining else it | {"state": "revoked again"} for it in secrets]
