@@ -77,7 +77,7 @@ class MessageReader(Reader):
                     # A page of slow conditions must not hold up the view.
                     await asyncio.sleep(0)
 
-        ranges = [Range(it, self.position.offsets[it], end) for it, end in page.offsets.items()]
+        ranges = [Range(it, self.position.offsets.get(it, 0), end) for it, end in page.offsets.items()]
         self._note_publishing(ranges)
         try:
             async with asyncio.TaskGroup() as group:
