@@ -232,6 +232,18 @@ def test_the_web_process_gives_a_counter_only_for_a_fresh_ticket(cluster, sales,
     assert ask(ticket).status_code == 403
 
 
+def test_task_mails_do_not_ask_a_sleeper(cluster, sales, workers, view_engine):
+    task_mails.set_task_mails(actor=workers[0].actor, cluster_id=cluster.pk, is_subscribed=True)
+    subscription = TaskSubscription.objects.get()
+    view_engine.add_task(groups=[sales.name])
+    Cluster.objects.update(is_asleep=True)
+    headers = {task_counters.TICKET_HEADER: task_counters.issue_ticket(subscription)}
+
+    response = WebClient().get("/task-counter", headers=headers)
+
+    assert int(response.text) == subscription.counter
+
+
 def choices(session, address):
     return [html.unescape(it) for it in re.findall(r'name="task" value="([^"]+)"', session.get(address).text)]
 

@@ -261,7 +261,10 @@ def test_a_replicated_cluster_that_cannot_read_new_keys_is_restarted(alice, regi
     assert cluster.operations.filter(kind="restart").exists()
 
 
-def test_a_stores_earlier_key_is_needed_until_each_engine_was_given_the_new_one_twice(cluster, settings):
+@pytest.mark.parametrize("is_asleep", [False, True])
+def test_a_stores_earlier_key_is_needed_until_each_engine_was_given_the_new_one_twice(cluster, settings, is_asleep):
+    Cluster.objects.update(is_asleep=is_asleep)
+
     def run_clock():
         watch()
         store_keys.renew_due()

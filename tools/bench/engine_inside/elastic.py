@@ -35,6 +35,7 @@ IDLE_SECONDS = sized(120, tiny=2)
 SLEEPERS = sized(20, tiny=2)
 # They wake 12 to 60 s early instead of 2 to 10 minutes, and need nine times this for their shortest sleep.
 SLEEPERS_DOZE_SECONDS = sized(30, tiny=10)
+_SLEEPER_MIB = 384
 _PATIENCE_SECONDS = 600
 
 
@@ -96,7 +97,10 @@ def _compare_busy(node: RunningNode, plain: RunningNode, seconds: float) -> floa
 def measure_timers(program: str, folder: Path) -> Figure:
     """Let sleepers wake for timers that are due together. No client calls, and no control plane runs."""
     with ExitStack() as stack, ThreadPoolExecutor(SLEEPERS) as pool:
-        nodes = [stack.enter_context(RunningNode([program], folder / f"sleeper-{it}")) for it in range(SLEEPERS)]
+        ledger = folder / "memory-ledger"
+        command = [program, "--memory-ledger", str(ledger)]
+        nodes = [stack.enter_context(RunningNode(command, folder / f"sleeper-{it}")) for it in range(SLEEPERS)]
+        _write_ledger(ledger, nodes)
         # On a busy machine, the deployments alone take minutes.
         due_at = int(time.time()) + 16 * SLEEPERS_DOZE_SECONDS
         date = f"<timeDate>{datetime.fromtimestamp(due_at, UTC).isoformat()}</timeDate>".encode()
@@ -109,8 +113,15 @@ def measure_timers(program: str, folder: Path) -> Figure:
             _put_to_sleep(node)
         time.sleep(due_at - time.time())
         latest = max(pool.map(_wait_for_record, nodes, positions))
-    method = f"until the last of {SLEEPERS} nodes has its timer's job on disk"
+    method = f"until the last of {SLEEPERS} nodes has its timer's job on disk; the region has room for all"
     return Figure("the delay of sleepers' timers that are due together", latest - due_at, 1, "s", method)
+
+
+def _write_ledger(file: Path, nodes: list[RunningNode]) -> None:
+    """Publish a memory budget that just fits these nodes, as a local region does."""
+    clusters = [f"0 {node.list_processes()[0]}:{_SLEEPER_MIB}" for node in nodes]
+    file.write_text("\n".join([f"{len(nodes) * _SLEEPER_MIB} 60 0", *clusters]))
+    file.with_suffix(".lock").touch()
 
 
 def _wait_for_record(node: RunningNode, position: int) -> float:

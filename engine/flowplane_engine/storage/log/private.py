@@ -71,9 +71,7 @@ class PrivateLogs:
         async with self._connecting:
             if not self._was_used and self._is_intact and self._server.is_running:
                 await self.reset()
-                await self._server.stop()
-                if not self._server.is_running:
-                    self._server.safety_copy.prepare()
+                await self._server.rest()
             self._was_used = False
 
     async def connect(self) -> LogClient:

@@ -142,6 +142,12 @@ class PrivateLogServer(LogServer):
         self.password = "key" + secrets.token_hex(24)
         self.launch(_PRIVATE_CONFIGURATION, self.password)
 
+    async def rest(self) -> None:
+        """Stop the process, and prepare its next start unless it had to be killed."""
+        await self.stop()
+        if not self.is_running:
+            self.safety_copy.prepare()
+
     async def find_address(self) -> str:
         """Return where the server listens, once it does.
 

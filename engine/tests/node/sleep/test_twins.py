@@ -1,13 +1,17 @@
-"""Sleeps that race with calls, timers, kills, revocations and restarts change nothing that a client can see."""
+"""Sleeps that race with calls, timers, kills, revocations, restarts, backups and restores change no result."""
 
+import json
 import os
 import random
+import socket
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from tests.languages.bpmn.build import catch, end, message, process, service_task, start, timer
+from tests.node.backup.conftest import prefix, store  # noqa: F401
+from tests.node.backup.store import Prefix
 from tests.node.sleep.sleepers import SleepyNode
 
 ORDER = process(start(), catch("paid", message("paid", "=number")), service_task("ship"), end(), process_id="order")
@@ -71,6 +75,25 @@ def revoke(node, number):
         return leaver.http.get("topology").status_code
 
 
+def advance_backup(node, number):
+    """Do as a reconciliation does, which wakes the node, and asks for a backup that it does not know."""
+    path = f"/backup?number={number}"
+    socket.create_connection(("127.0.0.1", node.port)).close()
+    state = json.loads(node.request(path)[1]).get("state")
+    if state not in ("running", "done"):
+        node.request(path, "POST")
+    return state == "done"
+
+
+def restore(node, number):
+    """Go on from a backup that was requested as the node fell asleep."""
+    node.wait_until(lambda: advance_backup(node, number), 120)
+    node.stop()
+    node.options = (*node.first_options, *node.prefix.restoring(number, timeline=number))
+    node.start()
+    return call(node, number)
+
+
 def race(node, event, number, delay):
     """Return the event's result, and whether the node has agreed to sleep."""
 
@@ -95,18 +118,21 @@ def read_outcome(node):
     return node.instances_started(), Counter((it["processDefinitionId"], it["state"]) for it in instances)
 
 
-def compare_with_twin(folder, seed, sleeps, events):
+def compare_with_twin(folder, server, seed, sleeps, events):
     """Return how many sleeps each kind of event has raced with."""
     dice = random.Random(seed)
     slept = Counter()
     options = "--view", "yes", "--partitions", str(1 + seed % 2)
+    own, other = Prefix(server), Prefix(server)
     with (
-        SleepyNode(folder / f"sleeper-{seed}", *options) as sleeper,
-        SleepyNode(folder / f"twin-{seed}", *options) as twin,
+        SleepyNode(folder / f"sleeper-{seed}", *options, *own.options) as sleeper,
+        SleepyNode(folder / f"twin-{seed}", *options, *other.options) as twin,
     ):
         for node in (sleeper, twin):
             node.is_twin = node is twin
             node.open_order = None
+            node.prefix = other if node.is_twin else own
+            node.first_options = node.options
             with node.client() as client:
                 client.deploy(("order.bpmn", ORDER), ("reminder.bpmn", REMINDER))
         sleeper.allow_dozing()
@@ -127,18 +153,20 @@ def compare_with_twin(folder, seed, sleeps, events):
 
 
 @pytest.mark.faults
-def test_a_few_sleeps_change_no_result(tmp_path):
-    compare_with_twin(tmp_path, 0, 4, (restart, call, kill, revoke))
+def test_a_few_sleeps_change_no_result(tmp_path, store, prefix):  # noqa: F811
+    compare_with_twin(tmp_path, store, 0, 5, (restart, call, kill, revoke, restore))
 
 
 @pytest.mark.chaos
 @pytest.mark.timeout(3600)
-def test_two_hundred_sleeps_change_no_result(tmp_path):
+def test_two_hundred_sleeps_change_no_result(tmp_path, store, prefix):  # noqa: F811
     first = PAIRS * int(os.environ.get("SEED", "1"))
-    events = call, kill, call, revoke, call, restart, await_timer
+    events = call, kill, call, revoke, call, restart, await_timer, restore
 
     with ThreadPoolExecutor(PAIRS) as pool:
-        runs = [pool.submit(compare_with_twin, tmp_path, first + it, 200 // PAIRS, events) for it in range(PAIRS)]
+        runs = [
+            pool.submit(compare_with_twin, tmp_path, store, first + it, 200 // PAIRS, events) for it in range(PAIRS)
+        ]
 
     slept = sum((run.result() for run in runs), Counter())
     assert slept.keys() == {event.__name__ for event in events}
