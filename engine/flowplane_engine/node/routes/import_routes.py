@@ -42,7 +42,8 @@ async def list_imported_instances(
     return await _load_steps(request).list_instances(query)
 
 
-@change("POST", "import")
+# The source's note may name every instance as suspended. It must fit into each response with the progress.
+@change("POST", "import", max_body_bytes=schemas.MAX_CONTENT_BYTES // 2)
 async def open_import(request: GatewayRequest, body: schemas.NewImport) -> schemas.ImportProgress:
     """Begin an import from Camunda 7.
 

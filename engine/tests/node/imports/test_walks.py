@@ -40,6 +40,20 @@ def walk_to_end(theirs, seed, generator):
     return steps
 
 
+def walk_across(engines, seed, generator, before, total):
+    """Import a walk after some steps. Return None if a compensation is running then, the only refusal allowed here."""
+    application = Application(engines.theirs)
+    with closing(walk(application, seed, generator)) as steps:
+        shown = list(islice(steps, before))
+        if refused := engines.run("stage", code=None)["refused"]:
+            assert refused[0]["reason"].startswith("Its compensation is running"), refused
+            engines.run("abort")
+            return None
+        assert engines.run("commit")["moved_count"] == 1
+        application.api = engines.ours
+        return shown + list(islice(steps, total - before))
+
+
 @pytest.mark.parametrize("engines", ["one_node", "two_cells"], indirect=True)
 @pytest.mark.parametrize("seed", sample(range(300), in_ci=range(8)))
 def test_a_walk_that_is_imported_halfway(engines, seed):
@@ -47,15 +61,11 @@ def test_a_walk_that_is_imported_halfway(engines, seed):
     print(*(file.decode() for file in generator(seed).files), sep="\n\n")
     expected = walk_to_end(engines.theirs, seed, generator)
     # The last two steps show the instance after its end.
-    before = max((len(expected) - 2) // 2, 0) + 1
-    application = Application(engines.theirs)
-    with closing(walk(application, seed, generator)) as steps:
-        shown = list(islice(steps, before))
-        report = engines.move()
-        application.api = engines.ours
-        shown += islice(steps, len(expected) - before)
+    half = max((len(expected) - 2) // 2, 0) + 1
 
-    assert report["instance_count"] == 1
+    attempts = (walk_across(engines, seed, generator, before, len(expected)) for before in range(half, 0, -1))
+    shown = next(filter(None, attempts))
+
     for (request, ours), (_, theirs) in zip(shown, expected, strict=True):
         print(request)
         assert ours == theirs
