@@ -27,10 +27,11 @@ def run_tiny(name, arguments=""):
     [
         ("view", "", 19),
         ("billing", "", 5),
+        pytest.param("import", "", 2, marks=pytest.mark.servers),
         ("events", "--only intake", 2),
         ("engine", "--only rates,memory,test-engine,hot-path,small,large", 13),
     ],
-    ids=["view", "billing", "events", "engine"],
+    ids=["view", "billing", "import", "events", "engine"],
 )
 def test_a_benchmark_gives_a_figure_for_each_of_its_goals(name, arguments, goals):
     result = run_tiny(name, arguments)

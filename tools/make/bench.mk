@@ -52,6 +52,9 @@ bench-workloads: setup-development #: Compare realistic workloads with the last 
 bench-elastic: setup-development #: Measure a cluster that dozes, sleeps and grows, beside the last released engine (git history; 25 minutes; ARGS='--only wakes')
 	@$(BIN)/python -m tools.bench.elastic $(ARGS)
 
+bench-import: setup-development #: Compare imports of 1,000 and 10,000 instances from Camunda 7.24.0 in time and memory (Java, Maven; 20 minutes; ARGS='--rounds 1')
+	@$(BIN)/python -m tools.bench.imports $(ARGS)
+
 bench-job-limits: setup-development #: Check on three nodes that job limits hold and are used, also through a failover (3 minutes)
 	@PYTHONPATH=engine $(BIN)/python -m tools.bench.engine_inside.job_limits $(ARGS)
 
