@@ -1,7 +1,18 @@
 """A deployment names each element that may run differently than in Camunda 7."""
 
 import pytest
-from tests.core.camunda7.build import Camunda7, compensate, external, line, node, repeat, subprocess, tag, undo_with
+from tests.core.camunda7.build import (
+    Camunda7,
+    compensate,
+    external,
+    line,
+    listener,
+    node,
+    repeat,
+    subprocess,
+    tag,
+    undo_with,
+)
 
 CONDITION = tag("conditionalEventDefinition", tag("condition", "${late}"))
 ERROR = tag("errorEventDefinition")
@@ -25,6 +36,9 @@ MODELS = {
     "still waits for 'late'": line(
         subprocess("it", beside=handle(ERROR, "failed", "true")),
         beside=node("boundaryEvent", "late", CONDITION, attachedToRef="it"),
+    ),
+    "at its very start": line(
+        subprocess("it", settings=[listener("end", "1")], beside=handle(CONDITION, "on", "true"))
     ),
     "its own item": line(trip(repeat(False))),
     "is compensated once": line(

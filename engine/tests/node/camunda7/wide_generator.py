@@ -47,7 +47,9 @@ class WideGenerator(Generator):
         guarded = super()._guard(activity, place, has_escalations=has_escalations)
         if 'isInterrupting="true"' in activity.xml:
             # That its boundary events outlast an interrupting event subprocess is a documented difference.
-            return activity
+            # So is the number of times that its end listener then runs.
+            head, start, body = activity.xml.partition("<startEvent")
+            return activity._replace(xml=head.replace('event="end"', 'event="start"') + start + body)
         return guarded
 
     def _catch(self, place):

@@ -42,7 +42,12 @@ def _describe_execution(element: Element) -> Iterator[str]:
         )
     if (loop := element.loop) and loop.is_sequential and loop.item_name:
         yield "reads its collection once. Camunda 7 reads it for each item, which matters if it changes meanwhile"
-    if any(it.behavior is Behavior.SCOPE and it.is_interrupting for it in element.catches):
+    activity = element.body or element
+    interrupting = [it for it in activity.catches if it.behavior is Behavior.SCOPE and it.is_interrupting]
+    has_end_listeners = activity.scope and activity.camunda7 and "end" in activity.camunda7.listeners
+    if has_end_listeners and any(it.condition for it in interrupting):
+        yield "runs its end listeners once. Camunda 7 runs them twice if a condition interrupts it at its very start"
+    if interrupting and activity is element:
         for event in element.catches:
             if event.behavior is not Behavior.SCOPE and event.event and event.event.type not in _THROWN_TYPES:
                 yield f"still waits for {event.label} while its interrupting event subprocess runs, unlike in Camunda 7"
