@@ -12,6 +12,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from http.client import HTTPConnection
 from pathlib import Path
+from typing import Any
 from uuid import UUID
 
 from embedded.http_client import wait_for
@@ -20,7 +21,9 @@ from tools.scratch import free_port
 
 LOOPBACK = "127.0.0.1"
 DOMAIN = "region.localhost"
+WAKER = "waker"
 _DNS_HEADER_BYTES = 12
+_TYPE_A = b"\0\1"
 
 
 @dataclass(frozen=True)
@@ -54,9 +57,12 @@ class Edge:
 
 @contextmanager
 def running_edge(
-    folder: Path, engines: Mapping[UUID, str], engine_port: int, *, limit: int, cluster_limit: int, waker_port: int = 0
+    folder: Path, addresses: Mapping[Any, str], engine_port: int, *, limit: int, cluster_limit: int, waker_port: int = 0
 ) -> Iterator[Edge]:
-    """Run HAProxy before engines on these loopback addresses. The folder has their authority, and gets the log."""
+    """Run HAProxy before engines. The folder has their authority, and gets the log.
+
+    `addresses` has a loopback address for each cluster's id and for `WAKER`, and may change meanwhile.
+    """
     trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     trust.load_verify_locations(folder / "ca.pem")
     edge = Edge(free_port(), free_port(), free_port(), trust)
@@ -68,14 +74,15 @@ def running_edge(
         "TOTAL_CONNECTIONS": str(limit + 700),
     }
     if waker_port:
-        variables["WAKER"] = f"{LOOPBACK}:{waker_port}"
-    with _name_server(engines) as dns_port, (folder / "edge.log").open("w") as log:
+        variables["WAKER"] = f"{WAKER}.{DOMAIN}:{waker_port}"
+    with _name_server(addresses) as dns_port, (folder / "edge.log").open("w") as log:
         configuration = (CHECKOUT / "charts/flowplane/files/edge.cfg").read_text()
         for in_pod, here in {
             "parse-resolv-conf": f"nameserver only {LOOPBACK}:{dns_port}",
             'bind ":': f'bind "{LOOPBACK}:',
             "bind :26501": f"bind {LOOPBACK}:{edge.internal}",
             "bind :8404": f"bind {LOOPBACK}:{edge.health}",
+            f"{LOOPBACK}:1080": f"{LOOPBACK}:{free_port()}",
             "int(26500)": f"int({engine_port})",
         }.items():
             assert in_pod in configuration
@@ -92,13 +99,17 @@ def running_edge(
 
 
 @contextmanager
-def _name_server(engines: Mapping[UUID, str]) -> Iterator[int]:
+def _name_server(addresses: Mapping[Any, str]) -> Iterator[int]:
     class Answer(socketserver.DatagramRequestHandler):
         def handle(self) -> None:
             query = self.rfile.read()
             # The name ends with a zero, and is followed by its type and class.
             question = query[_DNS_HEADER_BYTES : query.index(0, _DNS_HEADER_BYTES) + 5]
-            address = next(address for cluster_id, address in engines.items() if str(cluster_id).encode() in question)
+            address = next((found for name, found in dict(addresses).items() if str(name).encode() in question), None)
+            if address is None or question[-4:-2] != _TYPE_A:
+                # The name does not exist.
+                self.wfile.write(query[:2] + bytes.fromhex("8183 0001 0000 0000 0000") + question)
+                return
             # A response with one question and one record, which is an IPv4 address for the question's name.
             header = query[:2] + bytes.fromhex("8180 0001 0001 0000 0000")
             record = bytes.fromhex("c00c 0001 0001 00000005 0004") + socket.inet_aton(address)

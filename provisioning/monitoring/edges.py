@@ -31,21 +31,24 @@ class EdgeLoad(NamedTuple):
 
     used_share: float
     refused: int
-    # No client of a sleeping cluster gets through then.
+    # The waker does not answer, or reports that it cannot wake a cluster.
     lacks_waker: bool
 
 
 def keep_edge_states() -> None:
-    """Store which regions' edges are down or crowded."""
+    """Store which regions' edges are down or crowded, or lack a working waker."""
     down = {region for region, connected in probe_edges().items() if not any(connected)}
     crowded = set()
+    lacks_waker = set()
     for region, address in settings.EDGE_HEALTH.items():
         load = _read_load(*address)
-        if load is None or load.used_share >= FULL_SHARE or (load.lacks_waker and _needs_waker(region)):
+        if load is None or load.used_share >= FULL_SHARE:
             down.add(region)
         elif load.refused or load.used_share > CROWDED_SHARE:
             crowded.add(region)
-    kept.keep(EDGE_FIGURES, {"down": sorted(down), "crowded": sorted(crowded)})
+        if load is not None and load.lacks_waker and _needs_waker(region):
+            lacks_waker.add(region)
+    kept.keep(EDGE_FIGURES, {"down": sorted(down), "crowded": sorted(crowded), "lacks_waker": sorted(lacks_waker)})
 
 
 def _needs_waker(region_id: str) -> bool:

@@ -429,6 +429,7 @@ OPERATOR_ALERTS = {
     ),
     "edge_down": OperatorAlert("Edges down", Region, lambda rows: _with_edge("down", rows), is_urgent=True),
     "edge_crowded": OperatorAlert("Edges crowded", Region, lambda rows: _with_edge("crowded", rows)),
+    "waker": OperatorAlert("Wakers failing", Region, lambda rows: _with_edge("lacks_waker", rows), is_urgent=True),
     "full": OperatorAlert("Regions nearly full", Region, _nearly_full),
     "stale": OperatorAlert("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),
     "own_backup": OperatorAlert(

@@ -112,11 +112,11 @@ def test_the_clock_process_reads_the_load(db, settings, edge, held, greedy, down
 
     edges.keep_edge_states()
 
-    assert KeptFigures.objects.get(name="edges").figures == {"down": down, "crowded": crowded}
+    assert KeptFigures.objects.get(name="edges").figures == {"down": down, "crowded": crowded, "lacks_waker": []}
 
 
 @pytest.mark.parametrize("sleeps", [False, True])
-def test_a_missing_waker_is_an_outage_only_where_a_cluster_may_sleep(
+def test_a_missing_waker_has_its_own_alert_only_where_a_cluster_may_sleep(
     db, settings, tmp_path, engine_port, acorn, region, sleeps
 ):
     [row] = make_clusters(acorn, 1)
@@ -129,4 +129,5 @@ def test_a_missing_waker_is_an_outage_only_where_a_cluster_may_sleep(
 
         edges.keep_edge_states()
 
-    assert KeptFigures.objects.get(name="edges").figures["down"] == ([row.region_id] if sleeps else [])
+    figures = KeptFigures.objects.get(name="edges").figures
+    assert figures == {"down": [], "crowded": [], "lacks_waker": [row.region_id] if sleeps else []}

@@ -151,8 +151,8 @@ def break_rows(person):
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
     rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}
     region = update(other.region, unreachable_since=Now(), total_memory_gib=1)
-    rows |= dict.fromkeys(("unreachable", "unwatched", "full", "edge_down", "edge_crowded"), region)
-    kept.keep("edges", {"down": [region.pk], "crowded": [region.pk]})
+    rows |= dict.fromkeys(("unreachable", "unwatched", "full", "edge_down", "edge_crowded", "waker"), region)
+    kept.keep("edges", {"down": [region.pk], "crowded": [region.pk], "lacks_waker": [region.pk]})
     installation = update(Installation.objects.get_or_create(pk=1)[0], stale_since=Now())
     rows |= dict.fromkeys(("stale", "own_backup", "authority", "database_key"), installation)
     kept.keep("lacks_key", figures=True)

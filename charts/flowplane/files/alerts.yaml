@@ -103,6 +103,14 @@ groups:
           concern: edge_crowded
           summary: The edge of {{ $labels.region }} is more than half full, or refuses connections beyond a cluster's share.
           runbook: docs/runbook.md#the-edge-is-down-or-crowded
+      - alert: FlowplaneWakerFailing
+        expr: max without (instance, pod) (flowplane_concerns{concern="waker"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          concern: waker
+          summary: Sleeping clusters in {{ $labels.region }} cannot be woken.
+          runbook: docs/admin/sleeping-clusters.md#when-the-waker-fails
       - alert: FlowplaneHistoryLost
         expr: max without (instance, pod) (flowplane_concerns{concern="history"}) > 0
         for: 2m

@@ -18,10 +18,6 @@ rules:
     resources: [statefulsets/scale]
     resourceNames: [engine]
     verbs: [patch]
-  - apiGroups: [apps]
-    resources: [deployments/scale]
-    resourceNames: [headroom]
-    verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -36,8 +32,34 @@ subjects:
   - kind: ServiceAccount
     name: waker
     namespace: {{ .Release.Namespace }}
+{{- if .Values.waker.headroomPercent }}
+{{- $local := include "flowplane.metadata" (dict "root" . "component" "rights" "name" "waker") }}
 ---
-# The role alone would let it stop every engine.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- $local | nindent 2 }}
+rules:
+  - apiGroups: [apps]
+    resources: [deployments/scale]
+    resourceNames: [headroom]
+    verbs: [patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- $local | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: waker
+subjects:
+  - kind: ServiceAccount
+    name: waker
+    namespace: {{ .Release.Namespace }}
+{{- end }}
+---
+# The ClusterRole alone would let it stop every engine.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -50,16 +72,15 @@ spec:
       - apiGroups: [apps]
         apiVersions: ["*"]
         operations: [UPDATE]
-        resources: [statefulsets/scale, deployments/scale]
+        resources: [statefulsets/scale]
   matchConditions:
     - name: is-waker
       expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:waker"
   validations:
     - expression: >-
-        request.resource.resource == "deployments" ? request.namespace == "{{ .Release.Namespace }}" :
         request.namespace.startsWith("fp-") && oldObject.spec.?replicas.orValue(0) <= 1 &&
         object.spec.?replicas.orValue(0) == 1
-      message: The waker may only start an engine's single pod, and scale its own headroom.
+      message: The waker may only start an engine's single pod.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

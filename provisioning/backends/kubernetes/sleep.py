@@ -91,7 +91,8 @@ def require_headroom(api: Api, namespace: str, desired: DesiredCluster) -> None:
     if not namespace or desired.requires_data or desired.placement.number:
         return
     pending = api.find(POD, namespace, selector=f"{COMPONENT}={HEADROOM}", fields="status.phase=Pending").items
-    is_full = any(Pod(pod).is_unschedulable for pod in pending)
+    # Only a waker keeps the placeholders in step with the sleepers. A new Deployment begins with one.
+    is_full = any(Pod(pod).lacks_room for pod in pending) and has_ready_waker(api, namespace)
     if is_full and api.get(NAMESPACE, "", namespace_of(desired.cluster_id)) is None:
         raise NoCapacity(
             "The region’s remaining room is kept for its sleeping clusters. Add a machine, or lower "

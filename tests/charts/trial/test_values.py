@@ -154,3 +154,10 @@ def test_the_page_forwards_the_trials_ports_which_the_demo_leaves_free() -> None
 
     assert f" {public}:8080 {api}:8443 " in FORWARD
     assert {public, api}.isdisjoint({ServerPorts().plain, ServerPorts().tls})
+
+
+@pytest.mark.parametrize(("percent", "kinds"), [(5, ["Role"]), (0, [])])
+def test_the_waker_may_scale_a_deployment_only_in_its_own_namespace(helm, percent, kinds):
+    objects = render(helm, merged(WITH_WAKER, {"waker": {"headroomPercent": percent}}))
+
+    assert [obj["kind"] for obj in objects if "deployments/scale" in str(obj.get("rules"))] == kinds

@@ -182,6 +182,12 @@ class Pod:
         return self._condition("PodScheduled").get("status") == "False"
 
     @property
+    def lacks_room(self) -> bool:
+        """Whether it waits because machines are full, rather than because none suits it."""
+        message = self._condition("PodScheduled").get("message", "")
+        return self.is_unschedulable and ("Insufficient" in message or "Too many pods" in message)
+
+    @property
     def lacks_image(self) -> bool:
         return ((self.engine.get("state") or {}).get("waiting") or {}).get("reason") in _IMAGE_REASONS
 
@@ -249,7 +255,8 @@ class Pod:
             message = str(scheduled.get("message", ""))
             if any(word in message.lower() for word in _VOLUME_KEYWORDS):
                 return with_note("The engine is waiting for its volume.", format_message(message))
-            return with_note("The engine cannot be scheduled.", format_message(message))
+            cause = " The region has no room for it." if self.lacks_room else ""
+            return with_note(f"The engine cannot be scheduled.{cause}", format_message(message))
         waiting = (self.engine.get("state") or {}).get("waiting") or {}
         if self.lacks_image:
             return with_note(

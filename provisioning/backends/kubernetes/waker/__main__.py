@@ -20,7 +20,7 @@ from provisioning.backends.kubernetes.waker.engines import Engines
 from provisioning.backends.kubernetes.waker.holding import Holder
 from provisioning.backends.kubernetes.waker.metrics import WakerCollector
 from provisioning.backends.kubernetes.waker.waking import Waking, keep_headroom
-from provisioning.backends.kubernetes.waker.watching import make_mirrors
+from provisioning.backends.kubernetes.waker.watching import MAX_AGE_SECONDS, make_mirrors, measure_age_seconds
 
 EDGE_PORT = 1080
 METRICS_PORT = 9090
@@ -30,7 +30,7 @@ async def _run(options: argparse.Namespace) -> None:
     api = Api(partial(connect, None), Throttle(RequestBudget()))
     engines = Engines()
     mirrors = make_mirrors(api, engines)
-    holder = Holder(engines, options.max_held)
+    holder = Holder(engines, options.max_held, lambda: measure_age_seconds(mirrors) < MAX_AGE_SECONDS)
     waking = Waking(api, engines)
     registry = CollectorRegistry()
     registry.register(WakerCollector(engines, holder, waking, mirrors))

@@ -12,6 +12,7 @@ from provisioning.backends.kubernetes.objects.kinds import Object, meta, time_in
 from provisioning.backends.kubernetes.objects.names import STOPPED_FOR_RESTART_AT, WAKE_AT
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.objects.quantities import to_mib
+from provisioning.domain.sleep import MAX_WAKE_SECONDS
 
 # After this time a cluster counts as down, and its clients are refused at once.
 MAX_START_SECONDS = 120.0
@@ -49,18 +50,29 @@ class Engine:
 
     Attributes:
         changed_at: when its replicas or its readiness last changed.
-        is_called: a client has asked for it during this sleep.
+        called_at: when a client first asked for it during this sleep.
         held: how many connections wait for it.
         refusing_since, refused_at: the first and last of an unbroken series of refusals while it is ready.
     """
 
     state: EngineState = field(default_factory=EngineState)
     changed_at: float = 0.0
-    is_called: bool = False
+    called_at: float = math.inf
     held: int = 0
     refusing_since: float = -math.inf
     refused_at: float = -math.inf
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
+
+    @property
+    def is_called(self) -> bool:
+        """Whether a client has asked for it during this sleep."""
+        return self.called_at < math.inf
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether it still sleeps long after a call or its wake time."""
+        wake_at = self.state.wake_at
+        return wake_at is not None and max(time.time() - wake_at, time.monotonic() - self.called_at) > MAX_WAKE_SECONDS
 
     @property
     def is_coming(self) -> bool:
@@ -75,7 +87,8 @@ class Engine:
             self.changed_at = time.monotonic()
             self.refused_at = -math.inf
         self.state = state
-        self.is_called &= state.wake_at is not None
+        if state.wake_at is None:
+            self.called_at = math.inf
         self._changed.set()
         self._changed = asyncio.Event()
 
@@ -117,8 +130,12 @@ class Engines:
     def call(self, engine: Engine) -> None:
         """Have a sleeper woken, even if its client gives up."""
         if engine.state.wake_at is not None and not engine.is_called:
-            engine.is_called = True
+            engine.called_at = time.monotonic()
             self.has_news.set()
+
+    def count_overdue(self) -> int:
+        """Return how many sleepers should have been woken by now. Any thread may call this."""
+        return sum(engine.is_overdue for engine in self.by_namespace.copy().values())
 
     def list_sleepers(self) -> list[tuple[int, int]]:
         """Return each sleeper's wake time and requested MiB, the next one first. Any thread may call this."""

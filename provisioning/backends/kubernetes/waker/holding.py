@@ -2,6 +2,8 @@
 
 HAProxy names the engine's address in a SOCKS4 request. The waker never carries a connection. If it rejects the request,
 HAProxy tries the engine again. If it grants the request and closes, HAProxy disconnects the client.
+
+The edge also asks here whether wakes work, and passes the answer on to the control plane's alert.
 """
 
 from __future__ import annotations
@@ -9,11 +11,15 @@ from __future__ import annotations
 import asyncio
 import socket
 import time
+from collections.abc import Callable
 from contextlib import closing, suppress
 
 from provisioning.backends.kubernetes.waker.engines import Engine, Engines
 
 MAX_HELD_FOR_CLUSTER = 100
+# The rest of the limit is kept for each cluster's first connections, so that busy clusters cannot crowd out a sleeper.
+_SHARED_PART = 0.75
+_FIRST_CONNECTIONS = 5
 # Below HAProxy's `timeout connect`.
 _HOLD_SECONDS = 4.0
 # A Service takes a moment to follow its pod. Each answer uses up one of HAProxy's retries, so later ones come slowly.
@@ -25,6 +31,7 @@ _MAX_REFUSING_SECONDS = 10.0
 
 _CONNECT = b"\x04\x01"
 _HEAD_BYTES = 8
+_HEALTH_CHECK = b"healthy?"
 _TRY_AGAIN = b"\x00\x5b" + bytes(6)
 _DISCONNECT = b"\x00\x5a" + bytes(6)
 
@@ -32,17 +39,21 @@ _DISCONNECT = b"\x00\x5a" + bytes(6)
 class Holder:
     """Lets connections wait for their engines."""
 
-    def __init__(self, engines: Engines, max_held: int) -> None:
+    def __init__(self, engines: Engines, max_held: int, is_watching: Callable[[], bool]) -> None:
         self.held = 0
         self.overflows = 0
         self._engines = engines
         self._max_held = max_held
+        self._is_watching = is_watching
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer one request."""
         with closing(writer), suppress(OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
             async with asyncio.timeout(_HOLD_SECONDS):
                 head = await reader.readexactly(_HEAD_BYTES)
+                if head == _HEALTH_CHECK:
+                    writer.write(b"yes" if self._is_watching() and not self._engines.count_overdue() else b"no")
+                    return
                 # The request ends with a user's name.
                 await reader.readuntil(b"\0")
             if not head.startswith(_CONNECT):
@@ -60,7 +71,8 @@ class Holder:
         """Wait until another attempt makes sense. Return False if none does."""
         # The limits never prevent a wake, or a stranger could keep a cluster asleep.
         self._engines.call(engine)
-        if engine.held >= MAX_HELD_FOR_CLUSTER or self.held >= self._max_held:
+        limit = self._max_held if engine.held < _FIRST_CONNECTIONS else _SHARED_PART * self._max_held
+        if engine.held >= MAX_HELD_FOR_CLUSTER or self.held >= limit:
             self.overflows += 1
             return False
         engine.held += 1

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -15,10 +14,10 @@ from provisioning.backends.kubernetes.client.watch import Follower
 from provisioning.backends.kubernetes.waker.engines import Engines
 from provisioning.backends.kubernetes.waker.holding import Holder
 from provisioning.backends.kubernetes.waker.waking import Waking
+from provisioning.backends.kubernetes.waker.watching import measure_age_seconds
 
 # A cluster wakes up to 10 minutes early, and then stays up for about 15.
 _AWAKE_SECONDS = 25 * 60
-_OVERDUE_SECONDS = 60
 _BYTES_PER_MIB = 2**20
 
 
@@ -45,13 +44,12 @@ class WakerCollector(Collector):
         sleepers = self.engines.list_sleepers()
         sleeping_bytes = sum(mib for _, mib in sleepers) * _BYTES_PER_MIB
         peak_bytes = find_peak_mib(sleepers) * _BYTES_PER_MIB
-        overdue = sum(wake_at < time.time() - _OVERDUE_SECONDS for wake_at, _ in sleepers)
-        age_seconds = time.monotonic() - min(mirror.last_contact_at for mirror in self.mirrors)
+        age_seconds = measure_age_seconds(self.mirrors)
         for name, meaning, value in (
             ("sleepers", "Clusters that sleep.", len(sleepers)),
             ("sleeping_memory_bytes", "What the sleepers would request.", sleeping_bytes),
             ("coming_peak_memory_bytes", "The most that sleepers will request at once when due.", peak_bytes),
-            ("overdue_sleepers", "Sleepers that were due over a minute ago.", overdue),
+            ("overdue_sleepers", "Sleepers that were called or due over a minute ago.", self.engines.count_overdue()),
             ("held_connections", "Connections that wait for an engine.", self.holder.held),
             ("watch_age_seconds", "Time since the API server last answered both watches.", age_seconds),
         ):

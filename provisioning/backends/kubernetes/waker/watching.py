@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterable
 from typing import Any, Generic, TypeVar
 
 from provisioning.backends.kubernetes.client.api import Api
@@ -12,6 +13,9 @@ from provisioning.backends.kubernetes.client.watch import Follower
 from provisioning.backends.kubernetes.objects.kinds import SERVICE, STATEFUL_SET, Kind, Object, meta, name_in
 from provisioning.backends.kubernetes.objects.names import COMPONENT, ENGINE, GATEWAY, MANAGED_SELECTOR
 from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
+
+# A quiet watch is renewed every minute.
+MAX_AGE_SECONDS = 180.0
 
 _Value = TypeVar("_Value")
 
@@ -85,6 +89,11 @@ def make_mirrors(api: Api, engines: Engines) -> list[Mirror[Any]]:
         Mirror(api, STATEFUL_SET, ENGINE, _read_stateful_set, engines.set_state),
         Mirror(api, SERVICE, GATEWAY, _read_service, engines.set_namespace),
     ]
+
+
+def measure_age_seconds(mirrors: Iterable[Follower]) -> float:
+    """Return the time since the API server last answered all watches."""
+    return time.monotonic() - min(mirror.last_contact_at for mirror in mirrors)
 
 
 def _read_stateful_set(stateful_set: Object) -> tuple[str, EngineState]:

@@ -71,3 +71,13 @@ def test_the_headroom_is_a_twentieth_of_the_sleepers(requested_mib, placeholders
 
 def test_the_coming_peak_adds_the_sleepers_that_are_awake_together():
     assert find_peak_mib([(0, 640), (7200, 384), (7500, 384), (20_000, 384)]) == 768
+
+
+@pytest.mark.parametrize(
+    ("reason", "lacks_room"),
+    [("Insufficient memory", True), ("Too many pods", True), ("node(s) had untolerated taint {gpu: yes}", False)],
+)
+def test_only_full_machines_make_a_placeholder_hold_up_new_clusters(reason, lacks_room):
+    condition = {"type": "PodScheduled", "status": "False", "message": f"0/3 nodes are available: 3 {reason}."}
+
+    assert Pod({"status": {"conditions": [condition]}}).lacks_room == lacks_room
