@@ -1,6 +1,6 @@
 """One trial for all tests of this folder, on a Kubernetes that has no edge and no DNS zone for engines.
 
-The files run in the order of their names. The testbed cannot pull images, so Helm also gets the names of its own.
+The files run in the order of their names.
 """
 
 from __future__ import annotations
@@ -9,32 +9,21 @@ import json
 import os
 import re
 import secrets
-import signal
 import socket
-import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
-from embedded.http_client import confirmation_path, wait_for
-from embedded.setup import VENV
 from tests.charts.trial import commands
+from tests.charts.trial.installing import installed_trial, sign_up
 from tests.charts.trial.terminal import CONSOLE, WAIT_SECONDS, Terminal, is_console_served, poll_slowly
 from tests.e2e.stack import Customer
 from tests.kubernetes import Kubernetes, Namespace, eventually
 from tests.provisioning.backends.faults.control_plane import plane
 from tools.testbed.bed import Bed
-from tools.testbed.images import EDGE
 from tools.testbed.node import restart_kubelet
-from tools.testbed.product import FLOWPLANE, SERVERS, STORE
-
-IMAGES = {
-    "image": {"tag": FLOWPLANE.partition(":")[2]},
-    "edge": {"image": EDGE},
-    "trial": {"postgres": {"image": SERVERS}, "redis": {"image": SERVERS}, "store": {"image": STORE}},
-}
 
 
 def resolves(name: str) -> bool:
@@ -69,35 +58,13 @@ def empty_kubernetes(kubernetes: Kubernetes) -> Iterator[Kubernetes]:
 @pytest.fixture(scope="package")
 def terminal(empty_kubernetes: Kubernetes, helm: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Terminal]:
     """A terminal after the three commands."""
-    home = tmp_path_factory.mktemp("reader")
-    (home / "images.json").write_text(json.dumps(IMAGES))
-    with_images = f'[ "$1" = uninstall ] || set -- "$@" -f {home}/images.json\nexec {helm} "$@"'
-    commands.write_programs(home, commands.IMAGE_TOOLS | {"helm": with_images})
-    path = f"{home}:{VENV}/bin:{os.environ['PATH']}"
-    shell = Terminal({"PATH": path, "HOME": str(home), "KUBECONFIG": str(empty_kubernetes.kubeconfig)}, home)
-    try:
-        shell.run(commands.LOAD)
-        shell.run(commands.INSTALL)
-        with subprocess.Popen(["sh", "-c", commands.FORWARD], env=shell.variables, process_group=0) as forward:
-            try:
-                assert eventually(is_console_served)
-                yield shell
-            finally:
-                os.killpg(forward.pid, signal.SIGKILL)
-    finally:
-        shell.attempt(commands.REMOVE)
+    with installed_trial(empty_kubernetes, helm, tmp_path_factory.mktemp("reader")) as shell:
+        yield shell
 
 
 @pytest.fixture(scope="package")
 def reader(terminal: Terminal) -> Customer:
-    """A person who has signed up, and found the confirmation link in the mailbox."""
-    person = Customer(CONSOLE)
-    assert person.submit("/accounts/signup/", email="ada@example.org", password1=secrets.token_urlsafe(16))
-    assert "Open the demo mailbox" in person.page("/accounts/confirm-email/")
-    link = wait_for(lambda: confirmation_path(person.page("/mailbox")), seconds=WAIT_SECONDS, what="The mail")
-    assert person.submit(link)
-    person.api("POST", "/organizations", {"name": "Ada's"})
-    return person
+    return sign_up()
 
 
 @pytest.fixture(scope="package")

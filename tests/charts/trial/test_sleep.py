@@ -1,24 +1,28 @@
 """A cluster sleeps without a pod, behind the chart's edge and waker. Each test goes on from the one before it."""
 
 import json
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from uuid import uuid4
 
 import pytest
-import requests
 
 from common.errors import Temporary
 from provisioning.backends.engine import sample_client
-from provisioning.backends.engine.sample_client import SampleClient
 from provisioning.backends.kubernetes.objects.names import WAKE_AT, labels_of
-from tests.charts.trial.pods import run_in, run_sql
-from tests.charts.trial.terminal import CONSOLE, WAIT_SECONDS, wait_until
-from tests.e2e.stack import Customer
-from tests.kubernetes import Namespace
+from provisioning.backends.kubernetes.objects.quantities import to_mib
+from tests.charts.trial.pods import list_alerts, run_in, run_sql
+from tests.charts.trial.sleepers import (
+    LATE_SECONDS,
+    SOON_SECONDS,
+    create_sleepers,
+    put_to_sleep,
+    reconcile_now,
+    sum_requests_mib,
+)
+from tests.charts.trial.terminal import is_console_served, poll_slowly, wait_until
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
@@ -36,41 +40,6 @@ TIMER = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"><pro
 </process></definitions>"""
 
 
-@dataclass
-class Sleeper:
-    id: str
-    owner: Customer
-    flowplane: Namespace
-    namespace: Namespace
-    client: SampleClient
-
-    @property
-    def replicas(self):
-        return self.namespace.get("statefulset/engine")["spec"]["replicas"]
-
-    @property
-    def wake_at(self):
-        return self.namespace.get("statefulset/engine")["metadata"]["annotations"].get(WAKE_AT)
-
-    @property
-    def management(self):
-        return f"/api/v1/namespaces/{self.namespace.name}/pods/engine-0:9600/proxy"
-
-    def change(self, name, body=None):
-        operation = self.owner.api("POST", f"/clusters/{self.id}/{name}", body or {})
-        return self.owner.wait_for_operation(operation)["state"]
-
-    def fall_asleep(self):
-        """Have the cluster reconciled sooner than its next reading would, until its pod is gone."""
-
-        def has_no_pod():
-            run_sql(self.flowplane, f"UPDATE provisioning_cluster SET due_at = now() WHERE id = '{self.id}'")
-            time.sleep(2)
-            return not self.namespace.get("pods")["items"]
-
-        wait_until(has_no_pod)
-
-
 @pytest.fixture(autouse=True)
 def patient_client(monkeypatch):
     """A pod starts slowly on a busy machine. The client never repeats a call."""
@@ -78,24 +47,20 @@ def patient_client(monkeypatch):
 
 
 @pytest.fixture(scope="module")
-def sleeper(kubernetes, flowplane, reader):
-    created = reader.create_cluster(region="trial", plan_type="micro", sleeps_when_unused=True)
-    assert reader.wait_for_operation(created["operation"], seconds=WAIT_SECONDS)["state"] == "succeeded"
-    cluster_id = created["cluster"]["id"]
-    variables = reader.create_credential(cluster_id)
-
-    def issue_token():
-        grant = {"grant_type": "client_credentials", "audience": variables["ZEEBE_TOKEN_AUDIENCE"]}
-        login = variables["ZEEBE_CLIENT_ID"], variables["ZEEBE_CLIENT_SECRET"]
-        return requests.post(f"{CONSOLE}/oauth/token", grant, auth=login, timeout=60).json()["access_token"]
-
-    edge = flowplane.get("service/edge")["spec"]["clusterIP"], 26500
-    client = SampleClient(variables["ZEEBE_ADDRESS"], reader.page("/api/v1/trust/ca.pem"), issue_token, edge)
-    found = Sleeper(cluster_id, reader, flowplane, kubernetes.inside(f"fp-{cluster_id}"), client)
-    # The node derives all its times from this one, so a minute takes a second.
-    kubernetes.kubectl("create", "--raw", f"{found.management}/doze?after=5", "-f", "/dev/null")
+def sleeper(flowplane, reader):
+    run_sql(flowplane, "UPDATE billing_plan SET max_clusters = 6")
+    (found,) = create_sleepers(flowplane, reader, 1, "micro")
+    found.doze_after(SOON_SECONDS)
     yield found
-    reader.delete_cluster(cluster_id)
+    reader.delete_cluster(found.id)
+
+
+@pytest.fixture
+def neighbours(flowplane, reader, sleeper):
+    found = create_sleepers(flowplane, reader, 3, "micro")
+    yield found
+    for neighbour in found:
+        reader.delete_cluster(neighbour.id)
 
 
 @contextmanager
@@ -109,11 +74,12 @@ def stopped(flowplane, *names):
     finally:
         flowplane.kubectl("scale", *deployments, "--replicas=1")
         flowplane.kubectl("wait", *deployments, "--for=jsonpath={.status.readyReplicas}=1", "--timeout=300s")
+        poll_slowly(is_console_served)
 
 
 def test_a_sleeper_has_no_pod_and_a_call_wakes_it(sleeper, reader, flowplane):
     key = sleeper.client.start_instance()
-    sleeper.fall_asleep()
+    put_to_sleep(sleeper)
     assert reader.api("GET", f"/clusters/{sleeper.id}")["phase"] == "healthy"
 
     assert sleeper.client.has_instance(key)
@@ -122,26 +88,69 @@ def test_a_sleeper_has_no_pod_and_a_call_wakes_it(sleeper, reader, flowplane):
     assert 'flowplane_waker_wakes_total{cause="connection"}' in run_in(flowplane, "waker", "python", "-c", SCRAPE)
 
 
-def test_a_timer_wakes_it_without_the_control_plane(sleeper, reader, flowplane):
-    def count_instances():
-        usage = json.loads(sleeper.namespace.kubectl("get", "--raw", f"{sleeper.management}/usage"))
-        return sum(count for _, count in usage["instances_started"])
-
-    due_at = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=100)
+def test_a_call_and_timers_that_are_due_together_wake_without_the_control_plane(sleeper, neighbours, flowplane):
+    key = sleeper.client.start_instance()
+    due_at = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=180)
     form = sample_client.encode_multipart_formdata({"resources": ("later.bpmn", TIMER.format(due_at.isoformat()))})
-    assert sleeper.client._send("POST", "deployments", *form).status == 200
-    before = count_instances()
-    sleeper.fall_asleep()
-    assert int(sleeper.wake_at) < due_at.timestamp()
+    for neighbour in neighbours:
+        assert neighbour.client._send("POST", "deployments", *form).status == 200
+        neighbour.doze_after(SOON_SECONDS)
+    put_to_sleep(sleeper, *neighbours)
+    assert all(int(neighbour.wake_at) < due_at.timestamp() for neighbour in neighbours)
+    token = sleeper.client.issue_token()
 
-    with stopped(flowplane, "worker", "clock", "watch"):
-        wait_until(lambda: sleeper.namespace.get("statefulset/engine")["status"].get("readyReplicas"))
+    with stopped(flowplane, "web", "worker", "clock", "watch"):
+        assert replace(sleeper.client, issue_token=lambda: token).has_instance(key)
+        poll_slowly(lambda: all(neighbour.is_ready for neighbour in neighbours))
+        poll_slowly(lambda: [neighbour.count_instances() for neighbour in neighbours] == [1, 1, 1])
 
-        wait_until(lambda: count_instances() == before + 1)
+
+def reach_decision(sleeper):
+    wait_until(lambda: not sleeper.replicas or sleeper.read("status")["sleep"] == "ready", min_pause=1)
+    reconcile_now(sleeper)
+
+
+def reach_stopping_pod(sleeper):
+    reach_decision(sleeper)
+    wait_until(lambda: not sleeper.replicas)
+
+
+@pytest.mark.parametrize("reach_moment", [reach_decision, reach_stopping_pod])
+def test_a_call_that_races_with_falling_asleep_takes_effect_once(sleeper, reach_moment):
+    sleeper.client.start_instance()
+    before = sleeper.count_instances()
+    reach_moment(sleeper)
+
+    sleeper.client.start_instance()
+
+    assert sleeper.count_instances() == before + 1
+
+
+def test_a_call_outlasts_the_deletion_of_the_pod_that_it_has_woken(sleeper):
+    key = sleeper.client.start_instance()
+    put_to_sleep(sleeper)
+    with ThreadPoolExecutor(1) as threads:
+        call = threads.submit(sleeper.client.has_instance, key)
+        wait_until(lambda: sleeper.has_pod)
+
+        sleeper.namespace.delete_pod("engine-0")
+
+    assert call.result()
+
+
+def test_a_suspension_wins_over_a_wake(sleeper):
+    put_to_sleep(sleeper)
+    with ThreadPoolExecutor(1) as threads:
+        threads.submit(sleeper.client.shake_hands)
+
+        assert sleeper.change("suspend") == "succeeded"
+
+    assert (sleeper.replicas, sleeper.wake_at, sleeper.has_pod) == (0, None, False)
+    assert sleeper.change("resume") == "succeeded"
 
 
 def test_a_sleeper_that_is_suspended_never_wakes(sleeper):
-    sleeper.fall_asleep()
+    put_to_sleep(sleeper)
 
     assert sleeper.change("suspend") == "succeeded"
 
@@ -163,11 +172,14 @@ def test_the_edge_holds_new_connections_through_a_restart(sleeper):
     assert resize.result() == "succeeded"
 
 
-def test_an_operation_wakes_a_sleeper_without_the_waker(sleeper, flowplane):
-    sleeper.fall_asleep()
+def test_without_the_waker_an_alert_opens_and_an_operation_still_wakes(sleeper, flowplane):
+    put_to_sleep(sleeper)
 
     with stopped(flowplane, "waker"):
         assert sleeper.change("backups") == "succeeded"
+        poll_slowly(lambda: list_alerts(flowplane) & {"waker", "edge_down"} == {"waker"})
+
+    poll_slowly(lambda: "waker" not in list_alerts(flowplane))
 
 
 @pytest.mark.parametrize("replicas", [0, 2])
@@ -177,21 +189,65 @@ def test_the_waker_may_neither_stop_nor_multiply_an_engine(sleeper, flowplane, r
     assert "The waker may only start" in run_in(flowplane, "waker", "python", "-c", script)
 
 
-def test_the_headroom_follows_the_sleepers_and_comes_before_a_new_cluster(kubernetes, flowplane, reader, sleeper):
+@contextmanager
+def full_machine(kubernetes, flowplane):
+    """Give a pod all the memory that is left on Flowplane's machine."""
+    (pod,) = flowplane.get("pods", "-l", "app.kubernetes.io/component=edge")["items"]
+    machine = pod["spec"]["nodeName"]
+    pods = kubernetes.api.request("GET", f"/api/v1/pods?fieldSelector=spec.nodeName={machine}")
+    free_mib = to_mib(kubernetes.get(f"node/{machine}")["status"]["allocatable"]["memory"]) - sum_requests_mib(pods)
+    spec = flowplane.get("deployment/headroom")["spec"]["template"]["spec"]
+    del spec["priorityClassName"]
+    spec["containers"][0]["resources"] = {"requests": {"memory": f"{free_mib - 200}Mi"}}
+    filler = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "filler"}, "spec": spec}
+    flowplane.kubectl("create", "-f", "-", objects=json.dumps(filler))
+    try:
+        wait_until(lambda: flowplane.get("pod/filler")["status"]["phase"] == "Running")
+        yield
+    finally:
+        flowplane.delete_pod("filler")
+
+
+@pytest.fixture
+def eighty_sleepers(flowplane, sleeper):
+    """One StatefulSet stands for them, and the waker keeps four placeholders for it."""
     spec = sleeper.namespace.get("statefulset/engine")["spec"] | {"replicas": 0}
     spec["template"]["spec"]["containers"][0]["resources"] = {"requests": {"memory": f"{80 * 640}Mi"}}
     metadata = {"name": "engine", "labels": labels_of(uuid4(), "engine"), "annotations": {WAKE_AT: str(2**32)}}
-    eighty_sleepers = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec}
-    flowplane.kubectl("create", "-f", "-", objects=json.dumps(eighty_sleepers))
+    stateful_set = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec}
+    flowplane.kubectl("create", "-f", "-", objects=json.dumps(stateful_set))
     wait_until(lambda: flowplane.get("deployment/headroom")["status"].get("readyReplicas") == 4)
-    run_sql(flowplane, "UPDATE billing_plan SET max_clusters = 3")
-
-    flowplane.edit("deployment/headroom", lambda it: it["spec"]["template"]["spec"].update(nodeSelector={"no": "room"}))
-    wait_until(lambda: "Unschedulable" in json.dumps(flowplane.get("pods")))
-    created = reader.create_cluster(region="trial", plan_type="micro")
-
-    wait_until(lambda: "no_capacity" in str(reader.api("GET", f"/operations/{created['operation']['id']}")["error"]))
-    sleeper.client.shake_hands()
-    reader.delete_cluster(created["cluster"]["id"])
+    yield
     flowplane.kubectl("delete", "statefulset/engine")
-    wait_until(lambda: flowplane.get("deployment/headroom")["spec"]["replicas"] == 0)
+    wait_until(lambda: not flowplane.get("pods", "-l", "app.kubernetes.io/component=headroom")["items"])
+
+
+def test_a_full_region_gives_its_headroom_to_a_wake_and_not_to_a_new_cluster(
+    kubernetes, flowplane, reader, sleeper, eighty_sleepers
+):
+    put_to_sleep(sleeper)
+    with full_machine(kubernetes, flowplane):
+        sleeper.client.start_instance()
+        sleeper.doze_after(LATE_SECONDS)
+        wait_until(lambda: "Insufficient memory" in json.dumps(flowplane.get("pods")))
+
+        created = reader.create_cluster(region="trial", plan_type="micro")
+
+        operation = f"/operations/{created['operation']['id']}"
+        poll_slowly(lambda: "no_capacity" in str(reader.api("GET", operation)["error"]))
+        reader.delete_cluster(created["cluster"]["id"])
+        sleeper.doze_after(SOON_SECONDS)
+
+
+def test_a_wake_without_room_is_an_outage_until_there_is_room(kubernetes, flowplane, reader, sleeper):
+    key = sleeper.client.start_instance()
+    put_to_sleep(sleeper)
+
+    with ThreadPoolExecutor(1) as threads, full_machine(kubernetes, flowplane):
+        threads.submit(sleeper.client.shake_hands)
+        shown = reader.wait_for_phase(sleeper.id, "unhealthy", seconds=180)
+        assert "room" in str(shown["conditions"])
+        poll_slowly(lambda: "unhealthy" in list_alerts(flowplane))
+
+    reader.wait_for_phase(sleeper.id, "healthy")
+    assert sleeper.client.has_instance(key)
