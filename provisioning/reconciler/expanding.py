@@ -13,6 +13,7 @@ from provisioning.backends.engine.node import Node
 from provisioning.domain.cells import cell_of
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.operator_notes import word_error
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.sizing import history_limit_mib
 from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.errors import NoCapacity, ResizeFailed
@@ -41,10 +42,17 @@ def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: Reco
     except (NoCapacity, ResizeFailed) as error:
         message = word_error(error.code, error.message)
         return ReconcileResult(observed, _WAITING, error_code=error.code, error_message=message, is_permanent=True)
-    if waits_for := waits_for or observed.management_failure:
+    if waits_for := waits_for or observed.management_failure or _explain_upgrade(observed):
         return ReconcileResult(observed, _WAITING, waits_for=waits_for)
     _raise_history_limits(desired, backend, observed)
     return ReconcileResult(observed, None)
+
+
+def _explain_upgrade(observed: ObservedCluster) -> str:
+    """Beside an upgrade, a node may still run a release whose history cannot take a new limit."""
+    if all(supports(node.release, Feature.DISK_EXPANSION) for node in observed.nodes if node.responds):
+        return ""
+    return "The disks have grown. The history gets its share once the nodes are upgraded."
 
 
 def sync_nodes(desired: DesiredCluster, backend: ClusterBackend, observed: ObservedCluster) -> None:

@@ -275,6 +275,16 @@ def test_a_change_and_an_expansion_beside_it_both_succeed(world, name, seconds):
     assert {(node.disk_mib, node.history_limit_mib) for node in world.engine.nodes.values()} == {(2048, 512)}
 
 
+def test_an_expansion_beside_an_upgrade_waits_for_the_nodes_of_an_earlier_release(world):
+    judge = start_cluster(world, "three", "1.8.0")
+    judge.send("upgrade")
+
+    expansion = world.finish(judge.send("expand_disk"))
+
+    assert expansion.state == "succeeded"
+    assert {node.history_limit_mib for node in world.engine.serving_nodes.values()} == {512}
+
+
 def test_a_disk_that_a_resize_only_promises_is_no_success(world):
     start(world)
     services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="small-plus")
