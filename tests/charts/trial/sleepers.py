@@ -71,10 +71,17 @@ def create_sleepers(flowplane: Namespace, owner: Customer, count: int, size: str
     created = [owner.create_cluster(region="trial", plan_type=size, sleeps_when_unused=True) for _ in range(count)]
     for answer in created:
         assert owner.wait_for_operation(answer["operation"], seconds=WAIT_SECONDS)["state"] == "succeeded"
-    return [_connect(flowplane, owner, answer["cluster"]["id"]) for answer in created]
+    sleepers = []
+    for cluster_id in (answer["cluster"]["id"] for answer in created):
+        namespace = flowplane.cluster.inside(f"fp-{cluster_id}")
+        sleeper = Sleeper(cluster_id, owner, flowplane, namespace, connect(flowplane, owner, cluster_id))
+        sleeper.doze_after(LATE_SECONDS)
+        sleepers.append(sleeper)
+    return sleepers
 
 
-def _connect(flowplane: Namespace, owner: Customer, cluster_id: str) -> Sleeper:
+def connect(flowplane: Namespace, owner: Customer, cluster_id: str) -> SampleClient:
+    """Return a client with a new credential."""
     variables = owner.create_credential(cluster_id)
 
     def issue_token() -> Any:
@@ -83,10 +90,7 @@ def _connect(flowplane: Namespace, owner: Customer, cluster_id: str) -> Sleeper:
         return requests.post(f"{CONSOLE}/oauth/token", grant, auth=login, timeout=60).json()["access_token"]
 
     edge = flowplane.get("service/edge")["spec"]["clusterIP"], 26500
-    client = SampleClient(variables["ZEEBE_ADDRESS"], owner.page("/api/v1/trust/ca.pem"), issue_token, edge)
-    sleeper = Sleeper(cluster_id, owner, flowplane, flowplane.cluster.inside(f"fp-{cluster_id}"), client)
-    sleeper.doze_after(LATE_SECONDS)
-    return sleeper
+    return SampleClient(variables["ZEEBE_ADDRESS"], owner.page("/api/v1/trust/ca.pem"), issue_token, edge)
 
 
 def reconcile_now(*sleepers: Sleeper) -> None:

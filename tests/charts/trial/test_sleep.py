@@ -11,12 +11,14 @@ import pytest
 
 from common.errors import Temporary
 from provisioning.backends.engine import sample_client
+from provisioning.backends.kubernetes.left_revocations import REVOCATIONS
 from provisioning.backends.kubernetes.objects.names import WAKE_AT, labels_of
 from provisioning.backends.kubernetes.objects.quantities import to_mib
 from tests.charts.trial.pods import list_alerts, run_in, run_sql
 from tests.charts.trial.sleepers import (
     LATE_SECONDS,
     SOON_SECONDS,
+    connect,
     create_sleepers,
     put_to_sleep,
     reconcile_now,
@@ -136,6 +138,17 @@ def test_a_call_outlasts_the_deletion_of_the_pod_that_it_has_woken(sleeper):
         sleeper.namespace.delete_pod("engine-0")
 
     assert call.result()
+
+
+def test_a_token_that_was_revoked_during_the_sleep_is_refused(sleeper, reader):
+    token = sleeper.client.issue_token()
+    put_to_sleep(sleeper)
+
+    assert sleeper.change("revoke-access") == "succeeded"
+
+    assert replace(sleeper.client, issue_token=lambda: token)._send("GET", "topology", b"").status == 401
+    assert REVOCATIONS in sleeper.namespace.get("pod/engine-0")["metadata"]["annotations"]
+    sleeper.client = connect(sleeper.flowplane, reader, sleeper.id)
 
 
 def test_a_suspension_wins_over_a_wake(sleeper):

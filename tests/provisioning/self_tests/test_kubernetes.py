@@ -51,8 +51,9 @@ def retaining_class(kubernetes):
 def test_a_sound_region_passes_and_retains_no_volume(retaining_class, configure):
     configure(storage={"className": retaining_class})
     test = run_self_test("north")
-    # rclone has no token service.
-    assert [result.check for result in test.checks if result.outcome != "passed"] == ["scoped_key"]
+    # rclone has no token service, and the testbed's edge has no waker.
+    others = {result.check: result.outcome for result in test.checks if result.outcome != "passed"}
+    assert others == {"scoped_key": "warning", "wake": "not_applicable"}
 
 
 def test_drift_an_open_management_port_and_a_blocked_store_fail(configure, monkeypatch):
