@@ -23,6 +23,7 @@ from tenants.roles import Permission
 
 # An ended expansion keeps its room in the plan this long, or cancelling it would be a way around the plan's limit.
 LATE_DISK_HOLD = timedelta(minutes=30)
+IS_REFUSED = Q(error_code__in=(NoCapacity.code, ResizeFailed.code))
 _HAS_REACHED_REGION = Q(steps__attempts__gt=0)
 
 
@@ -62,8 +63,7 @@ def select_requested_disks(cluster: UUID) -> QuerySet[Operation, Any]:
 
 def _select_expected_disks(cluster: UUID | OuterRef) -> QuerySet[Operation, Any]:
     """Select the MiB of the expansions that hold room in the plan, largest first."""
-    is_refused = Q(error_code__in=(NoCapacity.code, ResizeFailed.code))
-    is_on_its_way = _HAS_REACHED_REGION & Q(finished_at__gt=Now() - LATE_DISK_HOLD) & ~is_refused
+    is_on_its_way = _HAS_REACHED_REGION & Q(finished_at__gt=Now() - LATE_DISK_HOLD) & ~IS_REFUSED
     return _select_expansions(cluster, Q(state__in=OPEN_STATES) | is_on_its_way)
 
 

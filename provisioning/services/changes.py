@@ -30,6 +30,7 @@ from provisioning.policy.declaration import Rank
 from provisioning.policy.kinds import declaration_of
 from provisioning.services.backups import request_backup
 from provisioning.services.operations import Changes, make_due, make_due_beside, open_operation, supersede_operations
+from provisioning.services.requested_disks import forget_refusals
 from provisioning.services.rollouts import plan_interruption
 from provisioning.services.validating import spending
 from provisioning.services.validating.validation import (
@@ -102,6 +103,8 @@ def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operatio
         make_due(row)
     row.save(update_fields=[*change.fields, "spec_generation"])
     operation = record_operation(actor, row, change.kind, change.steps, change.changes, warning=change.warning)
+    if change.kind is OperationKind.RESIZE:
+        forget_refusals(row)
     if change.backup is not None:
         request_backup(row, change.backup)
     return operation

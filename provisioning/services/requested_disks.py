@@ -15,7 +15,7 @@ from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.policy.kinds import declaration_of
 from provisioning.policy.ranks import is_leaving_region
 from provisioning.selectors import ReconcileInput
-from provisioning.selectors.quota import select_requested_disks
+from provisioning.selectors.quota import IS_REFUSED, select_requested_disks
 from provisioning.services.outcomes import ReconcileResult
 
 
@@ -38,6 +38,13 @@ def forget_requests(row: Cluster, change: Operation) -> None:
         steps.filter(operation__created_at__lte=change.created_at).update(attempts=0)
     elif change.kind == OperationKind.RESIZE:
         steps.filter(operation__changes__disk_mib__1__lte=row.size.disk_mib).update(attempts=0)
+
+
+def forget_refusals(row: Cluster) -> None:
+    """Call this before a resize. Its volumes outlast a rollback, and must not pass for those of a refused expansion."""
+    if not row.uneven_disks_mib:
+        refused = row.operations.filter(IS_REFUSED)
+        OperationStep.objects.filter(operation__in=refused, kind=StepKind.EXPAND_DISK).update(attempts=0)
 
 
 def list_awaited_nodes(inputs: ReconcileInput, observed: ObservedCluster, *, has_acted: bool) -> list[int]:

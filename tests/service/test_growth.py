@@ -72,7 +72,7 @@ def test_the_console_shows_the_highest_price_and_saves_the_ceilings(browser, ada
 
 @pytest.mark.parametrize("size", ["resilient", "unknown"])
 def test_a_ceiling_must_have_the_clusters_layout(send, size):
-    assert "Choose one of: micro, small," in str(send(max_size=size))
+    assert "Choose one of: small," in str(send(max_size=size))
 
 
 def test_a_disk_does_not_shrink(market, send):

@@ -92,7 +92,8 @@ def _main() -> None:
         ratio = (reserved.engines_mib + reserved.headroom_mib) / baseline_mib
         figures = f"{reserved.engines_mib:,} MiB | {reserved.headroom_mib:,} MiB | {ratio:.2f}x"
         print(f"| {percent} | {figures} | {judge_at_most(ratio, GOALS[percent], 'x')} |")
-    print(f"\nThe trial's waker reserves another {waker_mib} MiB, whatever the number of clusters.")
+    print(f"\nThe placeholders are scaled down to this small region, with `{_PLACEHOLDERS}`.")
+    print(f"The trial's waker reserves another {waker_mib} MiB, whatever the number of clusters.")
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.sleep import find_phase, may_sleep
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import is_managed
+from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import NoCapacity, RegionUnreachable
 
@@ -68,7 +69,10 @@ def check_capacity(
         has_disk = {*starting} <= {*cluster.nodes()} and desired.disk_mib <= _disk_per_node(cluster.ports)
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
         _require_disk(desired, {*cluster.nodes(), *starting}, region, is_restart=has_disk and desired.requires_data)
-        if desired.disk_mib > _disk_per_node(cluster.ports) or (desired.is_resizing and not has_disk):
+        # A cluster from a lost region can choose no smaller disk. A refused move leaves it where it is.
+        is_recovery = desired.placement.number and not desired.placement.prefetch
+        needs_more = desired.disk_mib > _disk_per_node(cluster.ports) and not is_recovery
+        if needs_more or (desired.is_resizing and not has_disk):
             _require_disk_share(desired, cluster, region, settings)
     ports = complete_ports(read_ports(cluster.ports), desired, settings)
     if any(find_running(node) for node in cluster.nodes()):
@@ -131,8 +135,9 @@ def expand_disks(
     if not reserved:
         raise RegionUnreachable("The file with this cluster's ports is missing.", internal=str(cluster.ports))
     if desired.disk_mib > int(reserved.get("disk_mib", 0)):
-        _require_disk(desired, map(cluster.node, desired.node_ids), region)
+        # The share comes first, because its refusal tells the team what would fit.
         _require_disk_share(desired, cluster, region, settings)
+        _require_disk(desired, map(cluster.node, desired.node_ids), region)
         write_json(cluster.ports, reserved | {"disk_mib": desired.disk_mib}, is_durable=True)
 
 
@@ -269,8 +274,10 @@ def _require_disk_share(
             left_mib -= mib
     share_mib = max(0, left_mib) * settings.disk_share_percent // 100
     if needed_mib > share_mib:
+        fitting_gib = max(0, desired.disk_mib + (share_mib - needed_mib) // desired.size.nodes) // MIB_PER_GIB
         message = with_note(
-            "This exceeds your organization’s share of the region’s disk. Choose a smaller disk, or ask an operator.",
+            f"Your organization’s share of the region’s disk allows {fitting_gib:,} GiB for each node of this cluster. "
+            "Choose a smaller disk, or ask an operator.",
             f"Its expanded disks would reserve {needed_mib} MiB, and its share is {share_mib} MiB. Enlarge the "
             "region's disk, or raise FLOWPLANE_ENGINE_DISK_SHARE_PERCENT.",
         )

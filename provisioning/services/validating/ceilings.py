@@ -40,11 +40,15 @@ def clean_ceilings(row: Cluster, max_disk_gib: int | None, max_size: str | None)
 
 
 def _get_max_size(row: Cluster, slug: str) -> Size:
-    sizes = {size.slug: size for size in (row.size, *sizes_with_more_memory(row))}
+    # A cluster may have reached its ceiling, and a tool repeats that setting.
+    if slug == row.size_id:
+        return row.size
+    sizes = {size.slug: size for size in sizes_with_more_memory(row)}
     if slug not in sizes:
+        advice = f"Choose one of: {', '.join(sizes)}." if sizes else "There is none for this cluster."
         raise InvalidSpec(
             "A cluster grows by itself only to a size with more memory, and with the same nodes, partitions and cells. "
-            f"Choose one of: {', '.join(sizes)}.",
+            f"{advice}",
             field="max_size",
         )
     return sizes[slug]

@@ -232,10 +232,22 @@ def test_the_bill_follows_when_the_volumes_are_even_again(world, name, each_mib)
     assert (read_counted_mib(world), read_billed_mib(world)) == (3 * each_mib, 3 * each_mib)
 
 
-def test_a_refused_disk_is_not_billed_for_the_volume_that_a_larger_size_has_left(world):
+def test_a_refused_disk_is_not_billed_for_the_volume_of_a_resize_that_went_back(world):
     judge = start(world)
     world.region.refuses_expansions = True
     world.finish(judge.send("expand_disk"))
+    resize = services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="small-plus")
+    world.engine.nodes[0].disk_mib = 2048
+
+    cancel(world, resize)
+    world.run(900)
+
+    assert read_billed_mib(world) == 1024
+
+
+def test_a_cancelled_disk_is_not_billed_for_the_volume_that_a_larger_size_has_left(world):
+    cancel(world, start_slow_expansion(world))
+    world.region.can_grow_disks = True
 
     for size in ("small-plus", "micro"):
         world.finish(services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size=size))

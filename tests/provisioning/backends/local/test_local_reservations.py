@@ -131,8 +131,14 @@ def expand(harness, desired, **settings):
 
 
 def test_an_expansion_gets_at_most_half_of_what_is_left(harness, cluster, disk):
-    with pytest.raises(NoCapacity, match="share"):
+    with pytest.raises(NoCapacity, match="allows 4 GiB"):
         expand(harness, with_disk(cluster, 5100))
+
+
+def test_a_recovery_may_exceed_the_share(harness, disk):
+    desired = with_disk(harness.desired(), 6000)
+
+    assert harness.start(replace(desired, placement=replace(desired.placement, number=1))).is_running()
 
 
 def test_an_operator_can_give_an_organization_the_whole_disk(harness, cluster, disk):
