@@ -12,6 +12,9 @@ class Obstacle(StrEnum):
     """Why a node does not doze or sleep now, as its team reads it."""
 
     WORK = "It has had work in the last minutes."
+    QUESTION = (
+        "Its history runs for about a minute, to answer a list, a scrape or a backup. That does not count as use."
+    )
     FAULT = "It is starting or moving, or is short of memory or disk."
     HISTORY = "Its history has not finished its work."
     KEYS = "It is changing its encryption key."

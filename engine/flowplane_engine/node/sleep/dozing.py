@@ -326,6 +326,8 @@ class Dozer:
         if is_busy or time.time() < self._awake_until or not record.doze_seconds:
             return
         logger.info("doze_began")
+        # Work and checks name themselves when they end the doze.
+        self._obstacle = Obstacle.QUESTION
         self.visits.ended.clear()
         self._node.idling.begin()
         self._child.doze()

@@ -155,3 +155,19 @@ def test_a_webhook_waits_for_a_view_that_starts_slowly(tmp_path):
         response = httpx.post(f"http://127.0.0.1:{node.port}/inbound/orders", json={}, timeout=90)
 
         assert (response.status_code, node.instances_started()) == (200, 1)
+
+
+def test_a_lists_question_is_not_given_as_work(node):
+    with node.client() as client:
+        client.deploy(ONE_TASK)
+    node.allow_dozing(3)
+    node.wait_for_doze()
+    reasons = set()
+
+    with ThreadPoolExecutor() as pool:
+        asking = pool.submit(node.watch, "overview")
+        while not asking.done():
+            reasons.add(node.watch("sleep")["reason"])
+
+    assert "It has had work in the last minutes." not in reasons
+    node.put_to_sleep()
