@@ -5,5 +5,6 @@ CLIENT_VARIABLES = frozenset(
     for name in (
         *("URL", "CA_BUNDLE", "TOKEN", "CLIENT_ID", "CLIENT_SECRET", "IDENTITY_TOKEN_FILE", "AUDIENCE"),
         *("CONTEXT", "CONTEXTS_FILE"),
+        *("SOURCE_USER", "SOURCE_PASSWORD", "SOURCE_TOKEN", "SOURCE_CA_BUNDLE"),
     )
 )

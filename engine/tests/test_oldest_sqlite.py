@@ -6,7 +6,7 @@ from pathlib import Path
 import flowplane_engine
 
 NEWER_SYNTAX = re.compile(
-    r"\b(RETURNING|AS (NOT )?MATERIALIZED|ON CONFLICT\s+DO\s+UPDATE|DROP COLUMN|(RIGHT|FULL)( OUTER)? JOIN"
+    r"\b((?<!\.)RETURNING(?! =)|AS (NOT )?MATERIALIZED|ON CONFLICT\s+DO\s+UPDATE|DROP COLUMN|(RIGHT|FULL)( OUTER)? JOIN"
     r"|IS (NOT )?DISTINCT FROM|(unixepoch|octet_length|string_agg|concat_ws|unhex|jsonb\w*)\()|\) STRICT| ->> "
 )
 

@@ -44,4 +44,5 @@ def test_entries_have_all_that_a_person_can_set():
     engine.set_job_limit("pay", JobAmount(1), author=ANN)
     assert {"type", *engine.state.changes[0].after} == set(JobLimitInput.__struct_fields__)
     # The tenant id is no setting: it is a part of the first deployment, which has its entry.
-    assert set(Controls.__struct_fields__) == {*Limits._fields, "paused", "pauses", "tenant_id"}
+    # Nor is an import, whose steps are in the audit trail.
+    assert set(Controls.__struct_fields__) == {*Limits._fields, "paused", "pauses", "tenant_id", "current_import"}

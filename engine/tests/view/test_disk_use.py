@@ -135,9 +135,9 @@ def test_a_short_disk_keeps_unread_records_unless_deleting_them_helps(unviewed_m
 
 
 def test_the_whole_of_a_large_value_goes_before_any_instance():
-    scenario = ViewScenario(ONE_TASK, settings=ViewSettings("no/folder", max_bytes=2**20))
+    scenario = ViewScenario(ONE_TASK, settings=ViewSettings("no/folder", max_bytes=2**21))
     for _ in range(3):
-        scenario.start({"scan": "x" * 400_000})
+        scenario.start({"scan": "x" * 800_000})
         scenario.complete("pay")
 
     list(keep_within_limit(scenario.view))

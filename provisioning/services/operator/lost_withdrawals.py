@@ -95,7 +95,9 @@ def _suspend(row: Cluster | Organization) -> None:
     run = ActionRun(actor, RESTORED_SUSPENSION, is_dry_run=False)
     if isinstance(row, Cluster):
         suspensions.suspend_cluster(run, row)
+        action = "operator.cluster.suspend_requested"
     else:
         suspensions.suspend_organization(run, suspensions.lock_with_clusters(row.pk))
+        action = "operator.organization.suspend_requested"
     changes = {"name": (None, row.name), "reason": (None, run.reason)}
-    audit.record(actor, action=f"operator.{row._meta.model_name}.suspend_requested", target=row, changes=changes)
+    audit.record(actor, action=action, target=row, changes=changes)

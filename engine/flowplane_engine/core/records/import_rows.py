@@ -31,7 +31,7 @@ class ImportStatus(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
 
 class TreeState(StrEnum):
-    """Where an instance tree runs. The original of a RETURNING one has yet to be activated, and is then LEFT."""
+    """Where an instance tree runs. The original of a returning one has yet to be activated, and is then left."""
 
     STAGED = "staged"
     MOVED = "moved"

@@ -151,7 +151,8 @@ def read_pages(views, path, **parameters):
 
 
 def test_these_tests_have_every_route_that_reads_the_history():
-    targets = [*MERGED, *OF_ONE_CELL, *WITH_NODE, "task-counter"]
+    # Nodes count the unsupported calls, so `tests/node/cells` has that route.
+    targets = [*MERGED, *OF_ONE_CELL, *WITH_NODE, "task-counter", "unsupported-calls"]
     tested = {VIEW_TABLE.find("GET", it.partition("?")[0]).route.name for it in targets}
     for route in VIEW_TABLE.routes:
         reads_history = route.handler.__module__.split(".")[2] in ("queries", "tasks", "performance")
