@@ -13,8 +13,8 @@ from flowplane_client.cli import common, output
 from flowplane_client.errors import Conflict, InvalidRequest
 from flowplane_client.files import read_text
 from flowplane_client.imports.application import Selection
-from flowplane_client.imports.handover import Handover
-from flowplane_client.imports.report import Report
+from flowplane_client.imports.handover import NEXT_STEPS, Handover
+from flowplane_client.imports.report import Report, join_examples
 from flowplane_client.imports.source import Json, Source
 from flowplane_client.imports.target import Target
 
@@ -78,7 +78,7 @@ def _find_target(cluster: str) -> Target:
 
 
 def _connect(cluster: str, url: str) -> Handover:
-    source = click.get_current_context().with_resource(closing(Source(url)))
+    source = click.get_current_context().with_resource(closing(Source(url, output.tell)))
     return Handover(source, _find_target(cluster), _Progress(), has_new_address=bool(common.get_option("new_address")))
 
 
@@ -89,8 +89,7 @@ def _describe_progress(target: Target) -> Json:
 
 def _format_report(report: Report) -> Iterator[str]:
     for warning in report.warnings.values():
-        more = warning["count"] - len(warning["examples"])
-        subjects = ", ".join(warning["examples"]) + (f" and {more:,} more" if more else "")
+        subjects = join_examples(warning["examples"], warning["count"])
         yield from f"Warning: {subjects}: {warning['message']}".replace("\n", "\n  ").split("\n")
     for it in report.refused:
         names = ", ".join(filter(None, (it["business_key"], it["definition_id"])))
@@ -125,7 +124,7 @@ def check(cluster: str, source: str, tenant: str | None, keys: tuple[str, ...], 
     handover = _connect(cluster, source)
     report = handover.check(Selection(tenant, keys), _read_ids(leave))
     summary = (
-        f"Can move: {report.version_count:,} versions and {report.instance_count:,} instances. "
+        f"Versions that can move: {report.version_count:,}. Instances that can move: {report.instance_count:,}. "
         f"Refused instances: {len(report.refused):,}. This was a dry run."
     )
     _conclude(handover, report, summary, "The application cannot move as it is.")
@@ -168,9 +167,12 @@ def commit(cluster: str, source: str, leave: tuple[str, ...]) -> None:
 
 @imports.command()
 @_engines
+@common.yes_option
 def abort(cluster: str, source: str) -> None:
     """Before the commit, discard the copies and models, and activate the source again."""
     handover = _connect(cluster, source)
+    if handover.target.phase == "open":
+        common.confirm("Discard the copies and their models, and activate the source again?")
     handover.abort()
     _conclude(handover, Report(), "The import is aborted. Start the application with the source's address.")
 
@@ -207,7 +209,7 @@ def finish(cluster: str, source: str, keep_source: bool) -> None:
         _conclude(handover, handover.forget(), "The import has ended.")
         return
     count = handover.target.progress["moved_count"] + handover.target.progress["staged_count"]
-    common.confirm(f"Delete the originals of {count:,} instances in the source? None can go back afterwards.")
+    common.confirm(f"Delete the originals in the source, {count:,} in all? None can go back afterwards.")
     report = handover.finish()
     summary = f"Deleted originals: {report.instance_count:,}.{' The import has ended.' if report.is_clean else ''}"
     _conclude(handover, report, summary, "Some originals were not deleted. Repeat this command afterwards.")
@@ -223,5 +225,5 @@ def status(cluster: str, lists_instances: bool) -> None:
         output.print_list(target.list_instances(), "id state key=instance_key")
         return
     progress = _describe_progress(target)
-    lines = output.format_fields(progress, f"phase source {_COUNTS}")
-    output.print_result(progress, lines if target.phase else ["The cluster has no import."])
+    lines = output.format_fields(progress, f"phase source {_COUNTS}") if target.phase else ()
+    output.print_result(progress, [*lines, NEXT_STEPS[target.phase]])

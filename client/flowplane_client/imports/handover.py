@@ -19,13 +19,13 @@ from flowplane_client.imports.documents import DocumentReader
 from flowplane_client.imports.freeze import EarlierSuspensions
 from flowplane_client.imports.instances import InstanceSender
 from flowplane_client.imports.models import Models
-from flowplane_client.imports.report import Report
+from flowplane_client.imports.report import Report, join_examples
 from flowplane_client.imports.source import Json, Source, join_path, split_into
 from flowplane_client.imports.target import Target
 
 _IDS_AT_ONCE = 200
 _MAX_INSTANCES = 100_000
-_NEXT_STEPS = {
+NEXT_STEPS = {
     None: "The cluster has no import. Begin one with `flowctl import stage`.",
     "open": "The cluster's import is not committed. Use `flowctl import commit` or `flowctl import abort`.",
     "committed": "The cluster's import is committed. Use `flowctl import withdraw` or `flowctl import finish`.",
@@ -87,7 +87,7 @@ class Handover:
             if not report.is_clean:
                 return report
         elif leave and not {*self.target.list_ids("returning"), *self.target.list_ids("left")}.issuperset(leave):
-            raise Conflict(_NEXT_STEPS["committed"])
+            raise Conflict(NEXT_STEPS["committed"])
         named = set(self.target.list_ids("returning"))
         self._settle("Releasing instances", "commit_import", staged_count=report.instance_count, start_timers=timers)
         for instance_id in sorted(set(self.target.list_ids("returning")) - named):
@@ -101,7 +101,11 @@ class Handover:
         self._check_address()
         self._settle("Discarding copies", "abort_import")
         freeze.activate_all(*self._continue())
-        self._close()
+        try:
+            self._close()
+        except Conflict as error:
+            message = f"The source is active again, but the cluster still has models of the import. {error}"
+            raise Conflict(f"{message} {NEXT_STEPS['aborted']}") from None
 
     def withdraw(self, ids: Iterable[str] | None) -> Report:
         """Give unchanged instances back to the source: these, or else all."""
@@ -159,7 +163,7 @@ class Handover:
     def require_phase(self, *phases: str | None) -> None:
         """Raise `Conflict` with the next step, unless the import is in one of these phases."""
         if self.target.phase not in phases:
-            raise Conflict(_NEXT_STEPS[self.target.phase], {"code": "wrong_import_phase"})
+            raise Conflict(NEXT_STEPS[self.target.phase], {"code": "wrong_import_phase"})
 
     def _begin(self, selection: Selection, report: Report) -> tuple[Application, EarlierSuspensions]:
         if self.target.phase is None:
@@ -258,18 +262,18 @@ class Handover:
         if target.phase is None:
             self._open(application, earlier)
         self._freeze(application, earlier)
-        deployed = Report()
-        models.send(target, deployed, partial(self._show, "Importing deployments"), is_dry_run=False)
-        report.problems += deployed.problems
-        report.changed_count += deployed.changed_count
         self._change("leave", to_leave, report)
+        deployed = Report()
+        new_ids = models.send(target, deployed, partial(self._show, "Importing deployments"), is_dry_run=False)
+        report.problems += deployed.problems
+        report.add_changes(*(f"the deployment {it}" for it in new_ids))
         sender = InstanceSender(application, target, DocumentReader(self._source, earlier.instances), None)
         sender.send(set(target.list_ids("returning")), report, partial(self._show, step))
         target.refresh()
         if target.progress["staged_count"] != report.instance_count:
             for some in split_into(_IDS_AT_ONCE, target.list_ids("staged")):
                 deleted = set(some) - {it["id"] for it in self._source.find_instances(some)}
-                report.changed_count += len(deleted)
+                report.add_changes(*sorted(deleted))
                 self._change("forget", deleted, report)
             target.refresh()
 
@@ -286,8 +290,9 @@ class Handover:
         left = sum(len(self._source.find_instances(it)) for it in split_into(500, self.target.list_ids("returning")))
         is_complete = now.count_roots() == report.instance_count + left
         if report.changed_count or not is_same or not is_complete or freeze.list_active(now):
+            changed = join_examples(report.changed_examples, report.changed_count)
             report.problems.append(
-                "The copies differed from the source, and were staged again. "
+                f"The source differed from the copies{changed and f' in {changed}, which were staged again'}. "
                 "Make sure that nothing uses either engine, and repeat the commit."
             )
 

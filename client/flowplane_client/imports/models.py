@@ -52,8 +52,8 @@ class Models:
                 self._versions[f"{kind}:{row['key']}"].append(row)
         self._others = {(it["deploymentId"], it["resource"]) for it in application.other_processes.values()}
 
-    def send(self, target: Target, report: Report, show: Callable[[int, int], None], *, is_dry_run: bool) -> None:
-        """Import the deployments that the cluster lacks, or check all."""
+    def send(self, target: Target, report: Report, show: Callable[[int, int], None], *, is_dry_run: bool) -> list[str]:
+        """Import the deployments that the cluster lacks, or check all. Return their ids."""
         done = set(target.progress["deployment_ids"])
         chosen = [it for it in self._sort_deployments() if is_dry_run or it not in done]
         timers = self.list_start_timers(report)
@@ -73,7 +73,6 @@ class Models:
                     report.warn(message, file["name"])
                 calls.update(file["calls"])
                 event_names.update(file["event_names"])
-            report.changed_count += not is_dry_run
             show(number, len(chosen))
         self.refused.update(refusals)
         report.version_count = sum(map(len, self._versions.values())) - len(refusals)
@@ -81,6 +80,7 @@ class Models:
         if is_dry_run:
             self._warn_of_shared_events(event_names, report)
             self._check_selection(known, report)
+        return chosen
 
     def read_process(self, definition_id: str) -> Json | None:
         """Return a process's file for a dry run of its instances, unless it is not imported."""
@@ -203,7 +203,7 @@ class Models:
                 message = (
                     f"It stays in the source, and may use “{name}” too. No message or signal reaches both engines."
                 )
-                report.warn(message, other["id"])
+                report.warn(message, other["id"] + (f" of the tenant {other['tenantId']}" if other["tenantId"] else ""))
 
 
 def _describe_definition(kind: str, row: Json) -> Json:

@@ -17,6 +17,7 @@ class Report:
         problems: what stops the whole import.
         instance_count: the top-level instances for which the command has succeeded.
         changed_count: the instances and deployments that the cluster did not have in this form.
+        changed_examples: the ids of the first few of these.
     """
 
     problems: list[str] = field(default_factory=list)
@@ -25,6 +26,7 @@ class Report:
     version_count: int = 0
     instance_count: int = 0
     changed_count: int = 0
+    changed_examples: list[str] = field(default_factory=list)
 
     @property
     def is_clean(self) -> bool:
@@ -43,12 +45,24 @@ class Report:
         names = {"definition_id": instance.get("definitionId"), "business_key": instance.get("businessKey")}
         self.refused.append({"id": instance["id"], **names, "reason": reason})
 
+    def add_changes(self, *ids: str) -> None:
+        """Note instances or deployments that are new, different or gone."""
+        self.changed_count += len(ids)
+        self.changed_examples = [*self.changed_examples, *ids][:_MAX_EXAMPLES]
+
     def add_outcome(self, instance: Json, outcome: Json) -> None:
         """Note the cluster's answer about an instance."""
         if outcome["refusal"]:
             self.refuse(instance, outcome["refusal"])
             return
         self.instance_count += 1
-        self.changed_count += outcome["is_changed"]
+        if outcome["is_changed"]:
+            self.add_changes(instance["id"])
         for message in outcome["warnings"]:
             self.warn(message, instance["id"])
+
+
+def join_examples(examples: list[str], count: int) -> str:
+    """Return a text such as `a, b and 7 more`."""
+    more = count - len(examples)
+    return ", ".join(examples) + (f" and {more:,} more" if more else "")

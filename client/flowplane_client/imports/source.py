@@ -42,8 +42,10 @@ def join_path(*segments: str) -> str:
 class Source:
     """One engine. Its credentials come from the environment, and go to no other address."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, tell: Callable[[str], None] = lambda _: None) -> None:
+        """`tell` gets a line for each request that times out."""
         self.url = _clean_url(url)
+        self._tell = tell
         self._pool = ThreadPoolExecutor(_PARALLEL_REQUESTS)
         self._session = session = requests.Session()
         # Reading the environment for each request would double its cost.
@@ -105,6 +107,8 @@ class Source:
                 error = errors.Unavailable(f"TLS to the source failed: {failure}. {advice}")
             except requests.RequestException as failure:
                 error = errors.Unavailable(f"The source {self.url} does not answer ({type(failure).__name__}).")
+                if isinstance(failure, requests.Timeout):
+                    self._tell(f"The source has not answered in time (attempt {attempt + 1} of {_ATTEMPTS}).")
             else:
                 if response.status_code < 300:
                     return response

@@ -15,7 +15,9 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.limits.host import Host, StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import IncidentReason, Step
+from flowplane_engine.core.records.import_rows import ImportPhase, ImportStatus
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.languages.bpmn.graph import ResourceKind
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -132,7 +134,9 @@ class Budgets:
         return False
 
     def check_start(self, *process_ids: str) -> None:
-        """Raise `CommandRejected` if memory is tight, and each of these processes has large stopped trees."""
+        """Raise `CommandRejected` if each process is only staged, or has large stopped trees while memory is tight."""
+        if (status := self._state.controls.current_import) is not None:
+            _refuse_staged_starts(self._state, status, process_ids)
         if not (self.memory_limits.is_tight and process_ids):
             return
         stopped_bytes = dict.fromkeys(process_ids, 0)
@@ -178,3 +182,13 @@ class Budgets:
         """Drop what is known of a tree that has ended."""
         self._allowed_bytes.pop(root.key, None)
         self._stopped_at_shared_budget.discard(root.key)
+
+
+def _refuse_staged_starts(state: State, status: ImportStatus, process_ids: tuple[str, ...]) -> None:
+    """Raise `CommandRejected` if an abort would delete each of these processes, with all its versions."""
+    if status.phase not in (ImportPhase.OPEN, ImportPhase.ABORTED):
+        return
+    keys = [key for it in process_ids for key in state.catalogue.list_keys(ResourceKind.PROCESS, it).values()]
+    if keys and all(key > status.last_key and state.processes.read_former_id(key) for key in keys):
+        reason = f"The process {process_ids[0]!r} is staged by an import, and starts nothing before the commit."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)

@@ -59,7 +59,7 @@ async def import_deployment(request: GatewayRequest, body: schemas.DeploymentImp
 
 
 # An import has thousands of these requests. The trail has its beginning and its commit.
-@change("POST", "import/instances", max_body_bytes=_MAX_BODY_BYTES, audit_name=None)
+@change("POST", "import/instances", max_body_bytes=_MAX_BODY_BYTES, audit_name=None, has_dry_run=True)
 async def stage_instances(request: GatewayRequest, body: schemas.InstanceImport) -> schemas.ImportOutcomes:
     """Stage suspended copies of instances.
 

@@ -91,6 +91,15 @@ def test_a_tree_that_is_released_later_gets_the_signals_of_the_meantime(staged):
     assert staged.jobs() == ["rescue", "rescue"]
 
 
+def test_a_staged_process_starts_only_after_the_commit(staged):
+    with pytest.raises(CommandRejected, match="staged by an import"):
+        staged.do(staged.engine.create_instance, "process")
+
+    staged.commit()
+
+    assert staged.do(staged.engine.create_instance, "process")
+
+
 def test_after_the_commit_nothing_is_staged_or_aborted(staged):
     staged.commit()
 
@@ -113,6 +122,7 @@ def test_an_import_after_an_abort_has_the_same_version_numbers(staged):
     staged.open()
 
     staged.restore_from_snapshot()
+    staged.commit()
     assert staged.start(version=7)
 
 

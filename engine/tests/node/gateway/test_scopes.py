@@ -107,7 +107,8 @@ def test_every_write_is_audited_unless_it_is_the_ordinary_work_of_a_client():
     for route in (it for it in ALL_VIEW_ROUTES if it.method != "GET"):
         name, path = route.handler.__name__, re.sub(r"{\w+}", "1", route.path)
         is_work = re.fullmatch(
-            "(tasks|waits|decisions)/.*|task-(columns|changes|views.*)|instances|messages|signals|documents/upload",
+            "(tasks|waits|decisions)/.*|task-(columns|changes|views.*)|instances|messages|signals|documents/upload"
+            "|import/instances",
             path,
         )
         for method, target in ((route.method, path), (f"{route.method}-IF", f"/{path}//")):

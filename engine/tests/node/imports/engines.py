@@ -56,7 +56,7 @@ class Engines:
     def run(self, command, *options, code=0):
         """Return a command's result, or else its error. With None, any exit code passes."""
         source = [] if command == "status" else [self.theirs.url]
-        confirmation = [] if command in ("check", "abort", "status") else ["--yes"]
+        confirmation = [] if command in ("check", "status") else ["--yes"]
         result = self.invoke(command, CLUSTER_ID, *source, *options, *confirmation, "--json")
         assert code in (None, result.exit_code), result.output
         return json.loads(result.stdout or result.stderr.splitlines()[-1])

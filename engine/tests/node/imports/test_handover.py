@@ -91,6 +91,45 @@ def test_a_commit_stops_at_changes_in_the_suspended_source(engines):
     assert engines.ours.variables(changed)["total"]["value"] == 5
 
 
+def test_a_commit_names_the_instance_that_has_changed(engines):
+    changed, _ = open_shop(engines.theirs, 2)
+    engines.run("stage")
+    engines.theirs.put(f"process-instance/{changed}/variables/total", value=5)
+
+    assert f"in {changed}, which" in engines.run("commit", code=6)["problems"][0]
+
+
+@in_both_layouts
+def test_a_service_that_has_switched_before_the_commit_starts_nothing(engines):
+    message = tag("messageEventDefinition", messageRef="message")
+    engines.theirs.deploy(line(external("ship")).replace(b"</startEvent>", f"{message}</startEvent>".encode()))
+    engines.theirs.deploy(PACKING)
+    (start,) = engines.theirs.get("event-subscription")
+    starts = [("process-definition/key/packing/start", {}), ("message", {"messageName": start["eventName"]})] * 4
+    engines.run("stage")
+
+    for path, body in starts:
+        assert_refused(engines.ours.send("POST", path, json=body), 400, "staged by an import")
+
+    engines.run("commit")
+    for path, body in starts:
+        engines.ours.post(path, **body)
+
+
+def test_an_abort_that_cannot_delete_a_version_says_how_to_go_on(engines):
+    engines.theirs.deploy(line(external("ship")))
+    engines.move()
+    engines.run("finish")
+    engines.theirs.deploy(line(external("pack")))
+    engines.run("stage")
+    started = engines.ours.start("process")
+
+    assert "The source is active again" in engines.run("abort", code=6)["detail"]
+
+    engines.ours.send("DELETE", f"process-instance/{started}")
+    assert engines.run("abort")["phase"] is None
+
+
 def test_an_instance_that_is_left_goes_on_in_the_source_and_can_follow_later(engines):
     theirs = engines.theirs
     moved, stuck = open_shop(theirs, 2)
@@ -192,7 +231,7 @@ def test_an_import_takes_one_tenant(engines):
 def test_a_step_at_another_address_needs_a_confirmation(engines):
     engines.theirs.deploy(line(external("ship")))
     engines.run("stage")
-    command = "abort", CLUSTER_ID, f"{engines.theirs.url}/engine/default"
+    command = "abort", CLUSTER_ID, f"{engines.theirs.url}/engine/default", "--yes"
 
     assert "add --new-address" in engines.invoke(*command).stderr
     assert engines.invoke(*command, "--new-address").exit_code == 0
@@ -218,7 +257,7 @@ def test_after_an_abort_an_overdue_start_reaches_the_waiting_instances(engines):
 def test_a_commit_that_has_waited_at_its_question_does_not_undo_an_abort(engines, monkeypatch):
     orders = open_shop(engines.theirs, 1)
     engines.run("stage")
-    monkeypatch.setattr(common, "confirm", lambda _: engines.run("abort"))
+    monkeypatch.setattr(common, "confirm", lambda question: "Commit?" in question and engines.run("abort"))
 
     engines.run("commit", code=6)
 
