@@ -761,9 +761,9 @@ class Engine:
         """Remember that a process instance has got a change of variables, which must not be repeated."""
         note_change(self._tokens, key, change_id, is_complete=is_complete)
 
-    def fire_timer(self, key: int) -> None:
-        """Fire an instance's timer before it is due. A cycle continues with the occurrence after this one."""
-        self._catcher.fire_timer(find_waiting_timer(self.state, key))
+    def fire_timer(self, key: int, is_job: bool = False) -> None:
+        """Fire a timer before it is due (`EventCatcher.fire_early`). Only a job can be a start event's timer."""
+        self._catcher.fire_early(find_waiting_timer(self.state, key, may_start=is_job), is_job=is_job)
         self._execution.run()
 
     def move_timers(self, move: TimerMove) -> None:

@@ -3,6 +3,9 @@
 In a Camunda 8 model, one handler runs at a time. In a Camunda 7 model, the event starts all of them together, and
 gives each a position, by which `core.variables.scopes` knows it. A compensation that has begun there before all nodes
 ran release 1.9.0 continues one at a time.
+
+If a Camunda 7 subprocess has handlers inside it, its own handler runs beside it. An event can thus run only that one,
+and an error that interrupts the inner ones spares it.
 """
 
 from __future__ import annotations
@@ -10,18 +13,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.execution.loops import ITEMS_AT_ONCE
-from flowplane_engine.core.records.events import CompensationStarted, Step
+from flowplane_engine.core.records.events import CompensationStarted, HandlerUsed, Step, VariablesSet
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.state.undo.instances import plan_kept_order
 from flowplane_engine.core.tables.instances import ELEMENT_BYTES
 from flowplane_engine.languages.bpmn.graph import Behavior
-from flowplane_engine.languages.variable_json import split
+from flowplane_engine.languages.variable_json import NO_VARIABLES, split
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element
 
 _MAX_COUNTER_DIGITS: Final = 7
 
@@ -70,24 +74,43 @@ class Compensations:
 
     def _start_together(self, event: ElementInstance, activities: list[ElementInstance], *, is_named: bool) -> None:
         require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
-        activities = [activity for activity in activities if _count_first_runs([activity])]
-        self._reactivate(event, activities)
-        if not activities:
+        self._start_handlers(event, activities, is_named=is_named)
+        if not event.child_count:
             self._tokens.steps.append((event, Step.CONTINUE))
-        for activity in reversed(activities):
-            self._start_handlers(activity, is_named=is_named)
 
-    def _start_handlers(self, activity: ElementInstance, *, is_named: bool = False) -> None:
-        """Start an activity's own handler, and then those inside it, the latest first."""
-        handler = activity.element.compensation_handler
-        inner = [kept for kept in activity.kept.values() if _count_first_runs([kept])]
-        if is_named and handler is not None and activity.element.loop is None:
-            # In Camunda 7, the name of such a subprocess stands only for its own handler.
-            inner = []
-        self._reactivate(activity, inner)
-        self._start_runs(activity)
-        for kept in reversed(inner):
-            self._start_handlers(kept)
+    def _start_handlers(self, parent: ElementInstance, kept: Iterable[ElementInstance], *, is_named: bool) -> None:
+        """Start each activity's own handler, and then those inside it, the latest first."""
+        activities = [activity for activity in kept if _count_first_runs([activity])]
+        beside: dict[int, Element] = {}
+        staying = set()
+        for activity in activities:
+            handler = activity.element.compensation_handler
+            if handler is None or activity.element.loop is not None or not activity.kept:
+                continue
+            if is_named:
+                # In Camunda 7, the name of such a subprocess stands only for its own handler.
+                staying.add(activity.key)
+            elif not _count_first_runs(activity.kept.values()):
+                continue
+            if not activity.entered_children:
+                assert activity.parent is not None
+                self._tokens.emit(HandlerUsed(activity.key, activity.parent.key))
+                beside[activity.key] = handler
+        self._reactivate(parent, [activity for activity in activities if activity.key not in staying])
+        for activity in reversed(activities):
+            if activity.key in beside:
+                self._tokens.enter(parent, beside[activity.key], 0)
+            if activity.key not in staying:
+                self._forget_types_of_nulls(activity)
+                self._start_runs(activity)
+                self._start_handlers(activity, activity.kept.values(), is_named=False)
+
+    def _forget_types_of_nulls(self, activity: ElementInstance) -> None:
+        """Camunda 7 keeps only the values of a completed scope's variables, and a null does not tell its type."""
+        if activity.types:
+            values = split(activity.variables)
+            if changes := {name: "" for name in activity.types if bytes(values[name]) == b"null"}:
+                self._tokens.emit(VariablesSet(activity.key, NO_VARIABLES, types=changes))
 
     def _start_runs(self, activity: ElementInstance) -> None:
         handler = activity.element.compensation_handler
@@ -126,7 +149,10 @@ def _count_runs(activity: ElementInstance) -> int:
 
 def _count_first_runs(activities: Iterable[ElementInstance]) -> int:
     """Count the handlers that the event's own step starts for these activities, and inside them."""
-    return sum(min(_count_runs(it), ITEMS_AT_ONCE) + _count_first_runs(it.kept.values()) for it in activities)
+    return sum(
+        (0 if it.entered_children else min(_count_runs(it), ITEMS_AT_ONCE)) + _count_first_runs(it.kept.values())
+        for it in activities
+    )
 
 
 def _list_covered_scopes(instance: ElementInstance) -> list[ElementInstance]:

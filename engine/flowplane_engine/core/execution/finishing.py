@@ -24,7 +24,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.tasks.listeners import begin_end_listeners
 from flowplane_engine.core.variables.output_collections import list_results
-from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE, is_in_compensation_event
 from flowplane_engine.core.variables.types import with_types
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
@@ -97,6 +97,7 @@ class Finisher:
             (element.compensation_handler is not None or bool(instance.kept))
             and element.scope is not None
             and not instance.is_compensating
+            and not is_in_compensation_event(instance)
         )
         tokens.leave(instance, Exit.KEPT if is_kept else Exit.COMPLETED)
         if parent is None or tokens.ending:

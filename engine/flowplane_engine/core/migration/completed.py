@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind
-from flowplane_engine.core.records.events import CompensationStarted, ElementLeft, ElementMigrated, Exit
+from flowplane_engine.core.records.events import CompensationStarted, ElementLeft, ElementMigrated, Exit, HandlerUsed
 
 if TYPE_CHECKING:
     from flowplane_engine.core.migration.mapping import ElementMapping
@@ -25,12 +25,14 @@ def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Even
         target = mapping.find(activity.element) or _find_by_handler(mapping, activity.element)
         inner = plan_completed(mapping, activity)
         has_handler = target is not None and target.compensation_handler is not None
-        if activity.element.compensation_handler is not None and not has_handler:
+        if activity.element.compensation_handler is not None and not (has_handler or activity.entered_children):
             _notice_lost_handler(mapping, activity)
         events += [CompensationStarted(activity.key, scope.key, scope.key, is_migration=True), *inner]
         if target is not None and (has_handler or any(isinstance(event, ElementMigrated) for event in inner)):
             events.append(ElementMigrated(activity.key, mapping.target.key, target.index))
             events.append(ElementLeft(activity.key, Exit.KEPT))
+            if activity.entered_children:
+                events.append(HandlerUsed(activity.key, scope.key))
         else:
             events.append(ElementLeft(activity.key, Exit.COMPLETED))
     return events

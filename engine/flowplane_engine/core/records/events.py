@@ -172,6 +172,13 @@ class CompensationStarted(Event, tag=9):
     is_migration: bool = False
 
 
+class HandlerUsed(Event, tag=180):
+    """A subprocess, kept in `scope_key`, has had its own compensation handler. Only those inside it are left."""
+
+    key: int
+    scope_key: int
+
+
 class JobCreated(Event, tag=10):
     """Work for a worker. `headers` is empty when they are those of the model."""
 

@@ -263,6 +263,7 @@ class State:
             e.ListeningChanged: self._change_listening,
             e.ListenersAdvanced: self._advance_listeners,
             e.CompensationStarted: self._start_compensation,
+            e.HandlerUsed: self._use_handler,
             e.JobCreated: self._create_job,
             e.JobActivated: self._activate_job,
             e.JobLeased: self._lease_job,
@@ -545,6 +546,9 @@ class State:
         instance.is_compensating = True
         self.instances[event.key] = instance
         parent.link_child(instance)
+
+    def _use_handler(self, event: e.HandlerUsed) -> None:
+        self.instances[event.scope_key].kept[event.key].entered_children = 1
 
     def _migrate_element(self, event: e.ElementMigrated) -> None:
         element = self.processes[event.process_key].elements[event.element]

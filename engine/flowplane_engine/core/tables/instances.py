@@ -41,7 +41,8 @@ class ElementInstance:
         top: its `root`, or None if the instance is the root itself.
         tree_size: of a root, the `size` of all instances and waits in it.
         position: the incoming flow that its token took, or its item in a loop; -1 when there is neither.
-        entered_children: how many children it has had. In a loop this is the next item.
+        entered_children: how many children it has had. In a loop this is the next item. Once it has completed,
+            this counts the runs of its compensation handler.
         stored_variables: the variables of this scope, as JSON or, if they are large and in use, taken apart.
         arrived_flows: at a joining gateway, the flows whose tokens are here.
         first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.

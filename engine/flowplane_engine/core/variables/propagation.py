@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.variables.output_collections import name_collection, plan_replacement
-from flowplane_engine.core.variables.scopes import ancestors_of, runs_handlers_together, scopes_of
+from flowplane_engine.core.variables.scopes import ancestors_of, scopes_of, undoes_as_camunda7
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 
@@ -53,7 +53,7 @@ def distribute(
             }
             if not local:
                 continue
-            passes_on = scope.is_compensating and not any(map(runs_handlers_together, ancestors_of(instance)))
+            passes_on = scope.is_compensating and not any(map(undoes_as_camunda7, ancestors_of(instance)))
             kept = {name for name in local if not (passes_on and differs(present[name], new[name]))}
             patch = join({name: value for name, value in new.items() if name not in kept})
             if collection and source not in (FROM_CLIENT, scope.key):

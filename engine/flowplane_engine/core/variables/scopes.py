@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import TYPE_CHECKING
+
+from flowplane_engine.languages.bpmn.graph import EventType
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -27,14 +30,17 @@ def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
     """Yield the instances whose variables this one sees, the innermost first."""
     if instance.is_compensating and not _has_handler(instance):
         yield instance
+    inner = None
     while not instance.is_compensating:
         yield instance
         if instance.element.scope is None:
             return
         assert instance.parent is not None
+        inner = instance
         instance = instance.parent
-    if runs_handlers_together(instance):
-        yield from _scopes_around_handler(instance)
+    inner = inner or instance.last_child
+    if inner is not None and undoes_as_camunda7(inner):
+        yield from _scopes_around_handler(inner)
         return
     # A handler runs within its completed activity and the throw event, but the model has it beside that activity.
     around = {scope.id for scope in list_scopes(instance.element)}
@@ -43,18 +49,36 @@ def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
             yield ancestor
 
 
-def runs_handlers_together(instance: ElementInstance) -> bool:
-    """Return whether an activity's own handler is running by Camunda 7's rules (`core.execution.compensation`)."""
-    return instance.is_compensating and instance.last_child is not None and instance.last_child.position >= 0
+def undoes_as_camunda7(instance: ElementInstance) -> bool:
+    """Return whether an instance is a handler that runs by Camunda 7's rules (`core.execution.compensation`).
+
+    What a handler's error has started in a completed subprocess counts too.
+    """
+    parent = instance.parent
+    if parent is None or instance.is_compensating:
+        return False
+    if parent.is_compensating:
+        return instance.position >= 0 or instance.element.scope is parent.element
+    return is_in_compensation_event(instance)
 
 
-def _scopes_around_handler(compensated: ElementInstance) -> Iterator[ElementInstance]:
+def is_in_compensation_event(instance: ElementInstance) -> bool:
+    """Return whether an instance runs directly inside the event that has thrown a compensation."""
+    event = None if instance.parent is None else instance.parent.element.event
+    return event is not None and event.type is EventType.COMPENSATION
+
+
+def find_model_scope(instance: ElementInstance) -> ElementInstance | None:
+    """Return the instance of the scope in which the model has a handler or a compensated activity."""
+    return next((it for it in ancestors_of(instance) if it.element is instance.element.scope), None)
+
+
+def _scopes_around_handler(handler: ElementInstance) -> Iterator[ElementInstance]:
     """Camunda 7 shows a handler all that the throwing event sees. Of its activity, only a loop's counters stay."""
-    is_in_handler = True
-    for ancestor in ancestors_of(compensated):
-        if not (is_in_handler and ancestor.is_compensating and ancestor.element.loop is None):
+    for inner, ancestor in pairwise(ancestors_of(handler)):
+        is_own_activity = ancestor.is_compensating and inner.element.scope is not ancestor.element
+        if not is_own_activity or ancestor.element.loop is not None:
             yield ancestor
-        is_in_handler = not ancestor.is_compensating
 
 
 def _has_handler(compensated: ElementInstance) -> bool:

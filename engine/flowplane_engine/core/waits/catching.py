@@ -47,7 +47,7 @@ from flowplane_engine.core.tables.instances import (
     Subscription,
     Timer,
 )
-from flowplane_engine.core.variables.scopes import runs_handlers_together
+from flowplane_engine.core.variables.scopes import find_model_scope, undoes_as_camunda7
 from flowplane_engine.core.waits.delayed import list_missed_signals
 from flowplane_engine.core.waits.retention import Retention
 from flowplane_engine.core.waits.suspending import stop_for_dropped_event
@@ -190,7 +190,7 @@ class EventCatcher:
                 variables = self._keep_local_payload(start, element.local_payload_names, variables)
             tokens.take_results(start, variables)
         else:
-            parent = owner.parent
+            parent = find_model_scope(owner) if owner.is_compensating else owner.parent
             assert parent is not None
             problem = ""
             if element.is_interrupting:
@@ -236,6 +236,9 @@ class EventCatcher:
             self._tokens.leave(owner, Exit.COMPLETED)
         else:
             self._tokens.terminate(owner)
+        if owner.is_compensating and owner.parent is not None:
+            # The compensation has ended if it has waited only for the handlers in this subprocess.
+            self._tokens.steps.append((owner.parent, Step.CONTINUE))
         return problem
 
     def _enter_event_subprocess(self, owner: ElementInstance, element: Element) -> ElementInstance:
@@ -272,6 +275,20 @@ class EventCatcher:
         self._tokens.emit(find_repetition(timer, self._tokens.moments.find_cycle_time(timer)) or WaitEnded(timer.key))
         self.turns.dismiss(timer.key)
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
+
+    def fire_early(self, timer: Timer, *, is_job: bool) -> None:
+        """Fire a timer for a client. Raises `CommandRejected`.
+
+        A cycle continues with the occurrence after this one. But Camunda 7 finds a job's next time by the clock, so
+        there an early execution uses up nothing.
+        """
+        if timer.owner.key in self._state.processes:
+            self._tokens.check_new_work()
+            self._tokens.budgets.check_start(timer.owner.element.id)
+        if is_job and timer.element.camunda7 is not None and timer.interval and timer.due > self._state.now:
+            self.trigger(timer.owner, timer.element, NO_VARIABLES)
+        else:
+            self.fire_timer(timer)
 
     def broadcast(self, name: str, variables: bytes) -> None:
         """Deliver a client's signal on all partitions. Raises `CommandRejected`."""
@@ -479,9 +496,8 @@ class EventCatcher:
         inner: ElementInstance | None = None
         is_from_handler = False
         while scope is not None:
-            if scope.is_compensating:
+            if scope.is_compensating and not is_from_handler:
                 catching = []
-                is_from_handler |= runs_handlers_together(scope)
             else:
                 catching = self._catching(scope, inner, type, code)
             if catching:
@@ -491,11 +507,12 @@ class EventCatcher:
                 named = [element for element in catching if element.event is not None and element.event.name.text]
                 return scope, (named or catching)[0]
             inner = scope
-            scope = scope.parent
-            if is_from_handler and inner.is_compensating and inner.element.camunda7 is not None:
-                # In Camunda 7, a handler stands beside its activity, and not in the event subprocess that has run it.
-                while scope is not None and scope.element is not inner.element.scope:
-                    scope = scope.parent
+            is_from_handler = inner.element.camunda7 is not None and (
+                undoes_as_camunda7(inner) or (is_from_handler and inner.is_compensating)
+            )
+            # In Camunda 7, a handler stands beside its activity, and not in the event subprocess that has run it.
+            # The subprocesses around it catch its errors, even if they have completed.
+            scope = find_model_scope(inner) if is_from_handler else inner.parent
         return None
 
     @staticmethod

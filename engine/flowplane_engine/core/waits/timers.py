@@ -108,10 +108,10 @@ def check_interval(tokens: Tokens, element: Element, interval: str) -> None:
         raise CannotContinue(IncidentReason.EVALUATION, reason)
 
 
-def find_waiting_timer(state: State, key: int) -> Timer:
-    """Return an instance's timer that only waits for its time. Raises `CommandRejected`."""
+def find_waiting_timer(state: State, key: int, *, may_start: bool) -> Timer:
+    """Return a timer that only waits for its time. A start event's needs `may_start`. Raises `CommandRejected`."""
     timer = state.find_wait(key)
-    if not isinstance(timer, Timer) or timer.owner.key in state.processes:
+    if not isinstance(timer, Timer) or (timer.owner.key in state.processes and not may_start):
         raise CommandRejected(RejectionCode.NOT_FOUND, f"No instance has the timer {key}: it may have fired.")
     check_not_suspended(timer.owner)
     if not timer.due or state.is_held(timer.owner):

@@ -17,7 +17,7 @@ from flowplane_engine.node.camunda7.instructions import SkippingBody, add_start_
 from flowplane_engine.node.camunda7.request import Body, Camunda7Request, Variables, make_router
 from flowplane_engine.node.camunda7.tenants import selects_tenant
 from flowplane_engine.node.gateway.camunda7.commands import CancelWithoutListeners, Start
-from flowplane_engine.node.gateway.own_protocol import Camunda7Call, Lookup, SuspensionChange, TimerChange
+from flowplane_engine.node.gateway.own_protocol import Camunda7Call, SuspensionChange, TimerChange, TimerFiring
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.protocol.camunda7.names import UNKNOWN_KEY, read_date
@@ -196,4 +196,4 @@ async def _execute_job(request: Camunda7Request) -> None:
     job = await request.cluster.read_view("GET /job/{id}", request.names[0])
     if not job["retries"]:
         raise Refused(f"The job {request.key} has failed. Set its retries to run it again.")
-    await request.call("FireTimer", Lookup(request.key))
+    await request.call("FireTimer", TimerFiring(request.key, is_job=True))

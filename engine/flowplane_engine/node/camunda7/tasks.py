@@ -16,6 +16,7 @@ from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
@@ -75,6 +76,17 @@ async def _complete(request: Camunda7Request, *, is_from_form: bool = False) -> 
 @route("POST", "/task/{id}/submit-form")
 async def _submit_form(request: Camunda7Request) -> bytes:
     return await _complete(request, is_from_form=True)
+
+
+@route("GET", "/task/{id}/identity-links", scopes=_READERS, parameters=("type",), since=FIRST_APPLICATIONS)
+async def _list_identity_links(request: Camunda7Request) -> bytes:
+    found: Found = await request.call("GetUserTask", Lookup(request.key))
+    task = msgspec.json.decode(found.content)
+    links = [{"userId": user, "groupId": None, "type": "candidate"} for user in task["candidateUsers"]]
+    links += [{"userId": None, "groupId": group, "type": "candidate"} for group in task["candidateGroups"]]
+    if task["assignee"]:
+        links.append({"userId": task["assignee"], "groupId": None, "type": "assignee"})
+    return msgspec.json.encode([link for link in links if request.parameters.get("type") in (None, link["type"])])
 
 
 @route("GET", "/task/{id}/form", scopes=_READERS)

@@ -46,6 +46,13 @@ class Lookup(OwnMessage):
     key: int
 
 
+class TimerFiring(OwnMessage):
+    """Fires a timer early. With `is_job`, it does so as Camunda 7 executes a job. Releases before 1.9.0 skip that."""
+
+    key: int
+    is_job: bool = False
+
+
 class Found(OwnMessage):
     """What a lookup has found, ready for the client. It is empty for a task or process without a form."""
 
@@ -471,7 +478,7 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "CorrelateMessage": (MessageCorrelation, Receivers),
     "DeliverMessage": (MessageDelivery, Receivers),
     "FailAnyJob": (ManualFailure, Done),
-    "FireTimer": (Lookup, Done),
+    "FireTimer": (TimerFiring, Done),
     "ReleaseTimer": (Lookup, Done),
     "MoveTimers": (TimerChange, Done),
     "EndBackoffs": (BackoffEnd, Done),

@@ -167,9 +167,14 @@ class Elements:
         instance, parent_step = self.locate(event.parent_key)
         assert instance is not None
         step = self.definitions.find_step(parent_step).first_step + event.element
-        # In a loop the position is the item.
-        is_flow = 0 <= event.position <= _MAX_FLOW_BIT and self.definitions.find_step(step).has_incoming_flows
-        self._add(event.key, instance, event.parent_key, step, 1 << event.position if is_flow else 0)
+        if event.position < 0:
+            flows = 0
+        elif self.definitions.find_step(step).has_incoming_flows:
+            flows = 1 << event.position if event.position <= _MAX_FLOW_BIT else 0
+        else:
+            # The position is that of a loop's item, or of a compensation handler (`view.queries.scopes`).
+            flows = 1
+        self._add(event.key, instance, event.parent_key, step, flows)
         if event.cause is not None:
             self.subscriptions.receive_at(event.cause, event.key, instance, step, self.now)
 
@@ -331,6 +336,8 @@ class Elements:
 
 def _renumber_flows(taken: int, old_ids: list[str], new_ids: list[str]) -> int:
     """Return the bits of the taken flows in another version. A flow whose id is gone there keeps its position."""
+    if not old_ids and not new_ids:
+        return taken
     renumbered = 0
     for bit, flow_id in enumerate(old_ids):
         if flow_id and flow_id in new_ids:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn import document
@@ -15,27 +16,32 @@ _ANCESTORS: Final = """
 WITH RECURSIVE up (key, parent, step, completed_at) AS (SELECT key, parent, step, NULL FROM elements WHERE key = ?
     UNION SELECT e.key, e.parent, e.step, e.completed_at FROM up CROSS JOIN elements e ON e.key = up.parent)
 SELECT key, name, element_id, step, completed_at, parent FROM up CROSS JOIN steps ON id = step"""
-_IS_CAMUNDA7: Final = "SELECT definition IN camunda7_models FROM steps WHERE id = ?"
+# Only a handler that runs by Camunda 7's rules has a position.
+_INNER: Final = "SELECT flows, state = 'active' FROM elements WHERE key = ?"
 
 
 def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
     """Return the names of an element instance's scopes by their keys, the innermost first."""
     names: dict[int, str] = {}
     around: set[str] | None = None
+    inner_key = 0
     inner_step = 0
     inner_id = ""
     is_in_handler = False
     rows = database.execute(_ANCESTORS, (key,)).fetchall()
     for scope, name, element_id, step, completed_at, parent in rows:
-        if completed_at and database.execute(_IS_CAMUNDA7, (step,)).fetchone()[0]:
-            return _name_camunda7_scopes(database, rows)
         # Above a compensated activity, the rows follow the compensation, so only the model tells the scopes.
         if completed_at and around is None and (inner := read_step_xml(database, inner_step)) is not None:
             around = {document.attribute(it, "id") for it in inner.iterancestors()}
             around.add(document.attribute(inner, "id"))
             is_in_handler = document.flag(inner, "isForCompensation")
+            has_position, is_open = database.execute(_INNER, (inner_key,)).fetchone()
+            # What else is open in a completed subprocess has been started by the error of such a handler.
+            if has_position if is_in_handler else is_open:
+                return _name_camunda7_scopes(database, rows)
         # A multi-instance activity has the id of its items. Once completed, it has passed its collection on.
         is_completed_loop = is_in_handler and completed_at and element_id == inner_id
+        inner_key = scope
         inner_step = step
         inner_id = element_id
         if is_completed_loop:
@@ -47,11 +53,15 @@ def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
 
 def _name_camunda7_scopes(database: sqlite3.Connection, rows: list[Any]) -> dict[int, str]:
     """A compensation handler sees all that is around it, except for its own activity, unless that is a loop."""
-    names = {}
-    is_in_handler = True
-    for scope, name, _, step, completed_at, _ in rows:
-        activity = read_step_xml(database, step) if completed_at and is_in_handler else None
-        if activity is None or document.child(activity, "multiInstanceLoopCharacteristics") is not None:
+    names = {rows[0][0]: rows[0][1]}
+    for (_, _, _, inner_step, _, _), (scope, name, element_id, step, completed_at, _) in pairwise(rows):
+        activity = read_step_xml(database, step) if completed_at else None
+        inner = read_step_xml(database, inner_step) if completed_at else None
+        if (
+            activity is None
+            or inner is None
+            or document.child(activity, "multiInstanceLoopCharacteristics") is not None
+            or any(document.attribute(it, "id") == element_id for it in inner.iterancestors())
+        ):
             names[scope] = name
-        is_in_handler = not completed_at
     return names

@@ -14,6 +14,7 @@ from tests.core.camunda7.build import (
     parameters,
     repeat,
     subprocess,
+    tag,
     undo_with,
 )
 
@@ -111,3 +112,22 @@ def test_the_runs_for_a_large_loop_do_not_all_take_memory_at_once():
     moves = (type(event) for event in scenario.log if isinstance(event, ElementEntered | ElementLeft))
     assert max(accumulate(1 if move is ElementEntered else -1 for move in moves)) < 250
     assert scenario.results[key]["count"] == 250
+
+
+def test_a_used_handler_stays_used_across_a_restart_and_a_migration():
+    def version(last):
+        inner = undo_with("fly", external("land"))
+        trip = subprocess("trip", external("fly"), beside=inner, settings=[parameters({"seat": "7"})])
+        later = node("intermediateThrowEvent", "later", tag("compensateEventDefinition"))
+        return line(trip, compensate("trip"), later, external(last), beside=undo_with("trip", external("cancel")))
+
+    scenario = Camunda7(version("old"))
+    key = scenario.start()
+    scenario.work("fly")
+    scenario.restore_from_snapshot()
+    (target,) = scenario.deploy(version("new"))
+
+    scenario.do(scenario.engine.migrate_instance, key, target.model.key, {})
+
+    scenario.work("cancel", "land", "new")
+    assert key in scenario.results

@@ -41,14 +41,8 @@ MODELS = {
         subprocess("it", settings=[listener("end", "1")], beside=handle(CONDITION, "on", "true"))
     ),
     "its own item": line(trip(repeat(False))),
-    "is compensated once": line(
-        trip(),
-        compensate("it"),
-        node("endEvent", "end", tag("compensateEventDefinition")),
-        beside=undo_with("it", external("cancel")),
-    ),
     "twice": line(trip(), beside=undo_with("it", subprocess("cancel"))),
-    "catches nothing": line(trip(), beside=node("boundaryEvent", "failed", ERROR, attachedToRef="it")),
+    "wait forever": line(trip(), beside=node("boundaryEvent", "failed", ERROR, attachedToRef="it")),
 }
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 from tests.core.camunda7.build import chain, compensate, line, node, parameters, repeat, subprocess, tag, undo_with
-from tests.node.camunda7.client import values
+from tests.node.camunda7.client import typed, values
 
 
 def work(name, element_id, *content):
@@ -129,3 +129,86 @@ def test_the_history_shows_a_handler_the_same_variables(ours, name):
     found = ours.post(ours.url.replace("engine-rest", f"v2/user-tasks/{task}/variables/search"))
 
     assert {variable["name"] for variable in found["items"]} == set(ours.get(f"task/{task}/variables"))
+
+
+def booking(name, beside=""):
+    handlers = undo_with("a", work(name, "undoA")) + undo_with("b", work(name, "undoB"))
+    steps = node("task", "a"), node("task", "b")
+    return subprocess("trip", *steps, beside=handlers + beside, settings=[parameters({"seat": "7"})])
+
+
+def fail(api, name, activity):
+    tasks = {task["activityId"]: task for task in api.fetch(name)}
+    api.report(tasks[activity], "bpmnError", errorCode="E1")
+    return tasks
+
+
+def catch_at_trip(name):
+    return chain(
+        node("boundaryEvent", "caught", tag("errorEventDefinition"), attachedToRef="trip"), work(name, "repair")
+    )
+
+
+@pytest.mark.parametrize(("second", "expected"), [({}, ["undoA", "undoB"]), ({"activityRef": "trip"}, ["after"])])
+def test_the_name_of_a_subprocess_leaves_its_inner_handlers_for_later(api, name, second, expected):
+    later = node("intermediateThrowEvent", "later", tag("compensateEventDefinition", **second))
+    instance = run(api, name, booking(name), compensate("trip"), later, beside=undo_with("trip", work(name, "undo")))
+
+    api.report(*api.fetch(name), "complete")
+
+    assert list_waits(api, instance) == expected
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+@pytest.mark.parametrize(("failing", "expected"), [("undoA", ["repair", "undoTrip"]), ("undoTrip", ["undoA", "undoB"])])
+def test_a_completed_subprocess_catches_only_for_its_inner_handlers(api, name, failing, expected, is_nested):
+    trip = booking(name)
+    beside = catch_at_trip(name) + undo_with("trip", work(name, "undoTrip"))
+    if is_nested:
+        trip = subprocess("outer", trip, beside=beside, settings=[parameters({"seat": "outer"})])
+        beside = ""
+    instance = run(api, name, trip, compensate(), beside=beside, seat="root")
+
+    tasks = fail(api, name, failing)
+
+    assert list_waits(api, instance) == expected
+    assert set(read([tasks["undoTrip"], *api.fetch(name)], "seat")) == {"outer" if is_nested else "root"}
+
+
+def repair_inside(name):
+    path = chain(node("startEvent", "caught", tag("errorEventDefinition")), work(name, "repair"))
+    return booking(name, node("subProcess", "failed", path, triggeredByEvent="true"))
+
+
+def test_the_error_of_a_handler_starts_an_event_subprocess_of_a_completed_subprocess(api, name):
+    instance = run(api, name, repair_inside(name), compensate())
+
+    fail(api, name, "undoA")
+
+    assert list_waits(api, instance) == ["repair"]
+    assert read(api.fetch(name), "seat") == ["7"]
+
+
+@pytest.mark.parametrize("is_inside", [False, True])
+def test_the_instance_ends_after_a_caught_error(ours, name, is_inside):
+    trip, beside = (repair_inside(name), "") if is_inside else (booking(name), catch_at_trip(name))
+    instance = run(ours, name, trip, compensate(), beside=beside)
+    fail(ours, name, "undoA")
+    done = []
+
+    while tasks := ours.fetch(name, limit=1):
+        ours.report(*tasks, "complete")
+        done.append(tasks[0]["activityId"])
+
+    assert sorted(done) == ["after", "repair"]
+    assert ours.get(f"history/process-instance/{instance}")["state"] == "COMPLETED"
+
+
+def test_a_completed_subprocess_forgets_only_the_type_of_a_null(api, name):
+    settings = [parameters({"seat": "1", "price": "1"})]
+    trip = subprocess("trip", work(name, "book"), beside=undo_with("book", work(name, "undo")), settings=settings)
+    run(api, name, trip, compensate())
+
+    api.report(*api.fetch(name), "complete", variables={"seat": typed("Long", None), "price": typed("Long", 5)})
+
+    assert api.fetch(name)[0]["variables"] == {"seat": typed("Null", None), "price": typed("Long", 5)}

@@ -66,7 +66,7 @@ class WideGenerator(Generator):
         """It has a subprocess of its own, so that no handler is left inside a completed item of a loop."""
         activities = [self._compensable(place, 2) for _ in range(self._random.randint(1, 2))]
         first = activities[0]
-        # A subprocess that has a handler of its own gets a warning if an event names it.
+        # The import refuses a subprocess that is compensated in part.
         if self._maybe(0.5) and first.xml.count("<association") == 1:
             named = tag("compensateEventDefinition", activityRef=first.first)
             activities.append(self._element("intermediateThrowEvent", named))
@@ -76,7 +76,6 @@ class WideGenerator(Generator):
 
     def _enclose(self, path):
         """Camunda 7 would repeat end listeners and outputs when it drops a subprocess that it has not compensated."""
-        # Its own variable is never null, because a completed subprocess forgets the type of a null there.
         return self._element("subProcess", parameters({"n": "${(n + 1) % 4}"}), path.xml)
 
     def _compensable(self, place, depth):

@@ -120,7 +120,8 @@ def test_a_cycle_repeats_only_as_often_as_is_left(engines):
 
     for _ in range(2):
         (job,) = engines.ours.ids("job")
-        engines.ours.post(f"job/{job}/execute")
+        # Unlike the execution of a job, this uses up a repetition.
+        engines.ours.post(engines.ours.url.replace("engine-rest", f"view/v1/waits/{job}/trigger"))
 
     assert engines.ours.get("job") == []
 

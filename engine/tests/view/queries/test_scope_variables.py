@@ -3,7 +3,10 @@
 import json
 
 import pytest
+from flowplane_engine.core.limits.host import StaticHost
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from tests.conformance.variable_models import keys_of, part, set_local, undo
+from tests.core.camunda7 import build as c7
 from tests.languages.bpmn import build as b
 from tests.languages.bpmn.build import service_task
 from tests.view.scenario import ViewScenario
@@ -79,6 +82,20 @@ def test_a_handler_shows_the_current_value_of_a_completed_collection():
     key = scenario.start()
     assert inputs_of(scenario, key, keys_of(scenario, "undo-book")[0]) == {"all": "[]", "loopCounter": "1"}
     assert scenario.complete("undo-book") == {"all": [], "loopCounter": 1}
+
+
+@pytest.mark.parametrize(("common_format", "expected"), [(6, {"hotel"}), (7, {"hotel", "why"})])
+def test_a_camunda7_handler_shows_the_scopes_of_the_rules_by_which_it_began(common_format, expected):
+    inner = c7.undo_with("book", c7.external("undo"))
+    trip = c7.subprocess("trip", c7.node("task", "book"), beside=inner, settings=[c7.parameters({"seat": "7"})])
+    own = c7.undo_with("trip", c7.external("cancel"))
+    outer = c7.subprocess("outer", trip, beside=own, settings=[c7.parameters({"hotel": "Ritz"})])
+    scenario = ViewScenario(c7.line(outer, c7.compensate("", c7.parameters({"why": "late"}))))
+    scenario.engine.take_over(MemoryLimits(), StaticHost(common_format=common_format))
+
+    key = scenario.start()
+
+    assert set(inputs_of(scenario, key, keys_of(scenario, "cancel")[0])) == set(scenario.complete("cancel")) == expected
 
 
 def start_ad_hoc():

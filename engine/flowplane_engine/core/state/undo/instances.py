@@ -110,6 +110,10 @@ def _plan_compensation(state: State, event: e.CompensationStarted) -> Undo:
     return undo, scope, instance, instance.is_compensating
 
 
+def _plan_used_handler(state: State, event: e.HandlerUsed) -> Undo:
+    return plan_attribute(state.instances[event.scope_key].kept[event.key], "entered_children")
+
+
 def _undo_compensation(state: State, scope: ElementInstance, instance: ElementInstance, was_compensating: bool) -> None:
     state.instances.pop(instance.key, None)
     if instance.parent is not None and instance.parent.last_child is instance:
@@ -213,6 +217,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.ElementEntered: lambda _, event: (_remove, event.key),
     e.ElementLeft: _plan_leaving,
     e.CompensationStarted: _plan_compensation,
+    e.HandlerUsed: _plan_used_handler,
     e.ElementMigrated: lambda state, event: (_undo_migration, event.key, state.instances[event.key].element),
     e.TokenArrived: _plan_field("arrived_flows"),
     e.ListeningChanged: _plan_field("listening"),

@@ -24,11 +24,10 @@ def warn_of_differences(draft: Draft) -> None:
         while scope is not None and scope.scope is not None:
             with_handlers_inside.add(scope)
             scope = scope.scope
-    named = {it.event.name.text for it in draft.origins if it.event and it.event.type is EventType.COMPENSATION}
     for element, xml in draft.origins.items():
         texts = list(_describe_execution(element))
         if element in with_handlers_inside:
-            texts += _describe_compensation(element, named)
+            texts += _describe_compensation(element)
         for text in texts:
             draft.source.warnings.add(xml, WarningCode.RUNS_DIFFERENTLY, text)
 
@@ -53,15 +52,19 @@ def _describe_execution(element: Element) -> Iterator[str]:
                 yield f"still waits for {event.label} while its interrupting event subprocess runs, unlike in Camunda 7"
 
 
-def _describe_compensation(subprocess: Element, named: set[str]) -> Iterator[str]:
-    """`named` has the activities that the process's compensation events name, and "" for an event that names none."""
+def _describe_compensation(subprocess: Element) -> Iterator[str]:
+    """These are defects of Camunda 7, which would undo one thing twice, repeat work, or never end."""
     handler = subprocess.compensation_handler
     if subprocess.loop is not None:
-        yield "shows each compensation handler in it its own item and loopCounter. Camunda 7 shows the last, or none"
-    elif handler is not None and {subprocess.id, ""} <= named:
-        yield "is compensated once. After an event has named it, Camunda 7 lets a later one run the handlers inside it"
+        yield (
+            "shows each compensation handler in it its own item and loopCounter. "
+            "Camunda 7 shows all of them the last one, which is thus undone repeatedly, or none"
+        )
     if handler is not None and handler.behavior is Behavior.SCOPE:
         yield f"is compensated by {handler.label} and the handlers inside it. Camunda 7 runs only the former, twice"
     events = (*subprocess.catches, *(subprocess.body or subprocess).catches)
     if any(it.event and it.event.type in _THROWN_TYPES for it in events):
-        yield "catches nothing once it has completed. In Camunda 7, it still catches its compensation handlers' errors"
+        yield (
+            "lets a compensation continue after it has caught the error of a handler in it. "
+            "Camunda 7 may then wait forever, or repeat the steps after the subprocess"
+        )

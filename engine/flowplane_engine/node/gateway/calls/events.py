@@ -22,6 +22,7 @@ from flowplane_engine.node.gateway.own_protocol import (
     Receivers,
     StartedInstances,
     TimerChange,
+    TimerFiring,
 )
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.server.trace_context import TRACEPARENT
@@ -92,9 +93,9 @@ class EventCalls:
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
 
-    async def fire_timer(self, request: Lookup) -> Done:
+    async def fire_timer(self, request: TimerFiring) -> Done:
         """Fire a timer early."""
-        await self._partition.submit(self._partition.engine.fire_timer, request.key)
+        await self._partition.submit(self._partition.engine.fire_timer, request.key, request.is_job)
         return Done()
 
     async def move_timers(self, request: TimerChange) -> Done:

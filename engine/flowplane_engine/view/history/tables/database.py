@@ -36,6 +36,7 @@ _TABLES: Final = {
         ended_at INT, caller INT, root INT, is_partial INT)""",
     # An element instance, including the process instance itself. `waiting_since` is null during an incident, and
     # begins again after it. `flows` has a bit for each incoming flow that a token has taken.
+    # Without such flows, it is 1 if the element instance has a position.
     "elements": """(key INTEGER PRIMARY KEY, instance INT, parent INT, step INT, state TEXT, started_at INT,
         ended_at INT, waiting_since INT, flows INT, worker TEXT, attempts INT DEFAULT 0, failure TEXT)""",
     "variables": """(instance INT, scope INT, name TEXT, changed_at INT, size INT, value TEXT,
