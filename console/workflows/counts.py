@@ -10,6 +10,7 @@ from django.views.decorators.http import require_GET
 from common.errors import ControlPlaneError
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.tasks.task_filters import list_waiting
+from provisioning.workflows.calls import ViewTokens
 from tenants.roles import Permission
 
 
@@ -17,6 +18,8 @@ def _counter(permission: Permission, mark: str, ask: Callable[[ViewPage], Json])
     @require_GET
     @view_page(permission)
     def count(page: ViewPage) -> HttpResponse:
+        # Every page of a cluster asks regularly, so an open page of settings would otherwise keep it awake and billed.
+        page.view_tokens = ViewTokens(is_passive=True)
         try:
             total = ask(page)["total"]
         except ControlPlaneError:

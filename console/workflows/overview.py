@@ -12,6 +12,7 @@ from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.plots import plot_activity
 from console.workflows.stall_groups import present_stalls
 from provisioning.domain.releases import is_at_least
+from provisioning.workflows.calls import ViewTokens
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 
@@ -29,6 +30,8 @@ def overview(page: ViewPage) -> HttpResponse:
     has_ranges = is_at_least(page.cluster.situation.release, members_of("OverviewQuery")["range"]["since"])
     ranges = _RANGES if has_ranges else {_HOUR: _RANGES[_HOUR]}
     chosen = given if (given := page.request.GET.get("range", "")) in ranges else _HOUR
+    # The overview says why a cluster is awake, and must not become the reason.
+    page.view_tokens = ViewTokens(is_passive=True)
     try:
         # A node that is still to be upgraded would refuse even the default.
         answer = page.query("overview", range="" if chosen == _HOUR else chosen)

@@ -111,6 +111,25 @@ def test_lists_scrapes_and_the_finder_leave_it_asleep_and_a_workflow_page_wakes_
     wait_until(lambda: "hooked" in customer.page(f"{sleeper.path}/view/processes") and sleeper.is_billed(), "The bill")
 
 
+def test_it_falls_asleep_beside_open_pages_and_the_usage_page_shows_that(sleeper):
+    customer = sleeper.customer
+    live = "summary", "overview", "capacity", "counts/problems", "counts/tasks", "tasks/waiting"
+    parts = "", "/settings", "/nodes", *(f"/view/{part}" for part in live)
+    wait_until(lambda: "hooked" in customer.page(f"{sleeper.path}/view/processes") and sleeper.is_billed(), "The wake")
+
+    def read_pages():
+        return {part: customer.page(sleeper.path + part) for part in parts}
+
+    wait_for(lambda: "(asleep)" in read_pages()[""] or None, seconds=300, what="The sleep", min_pause=POLL_SECONDS)
+
+    mark = sleeper.wait_for_sleep()
+    pages = read_pages()
+    assert "Open its processes" in pages["/view/overview"]
+    assert "may have tasks for you" in pages["/view/tasks/waiting"]
+    assert "Saved by sleep" in customer.page("/usage")
+    assert (sleeper.read_mark(), sleeper.is_billed()) == (mark, False)
+
+
 def test_a_backup_and_a_revocation_wake_it_free_of_charge(stack, sleeper):
     token = stack.access_token(sleeper.variables)
     for name in ("backups", "revoke-access"):

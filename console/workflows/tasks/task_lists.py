@@ -35,6 +35,7 @@ from console.workflows.tasks.task_notes import MAX_COMMENT_LENGTH
 from provisioning import selectors
 from provisioning.domain.releases import Feature
 from provisioning.selectors.alerts import gets_task_mails
+from provisioning.workflows.calls import Asleep, ViewTokens
 from provisioning.workflows.contract import max_length, members_of
 from provisioning.workflows.task_mails import set_task_mails
 from provisioning.workflows.task_people import list_colleagues
@@ -126,8 +127,12 @@ def task_home(request: HttpRequest, actor: Actor) -> HttpResponse:
 @view_page(Permission.TASKS_WORK)
 def waiting_tasks(page: ViewPage) -> HttpResponse:
     """Show one cluster's part of that page."""
+    # Every task worker begins here, which would otherwise wake and bill all of the organization's clusters.
+    page.view_tokens = ViewTokens(is_passive=True)
     try:
         found = list_waiting(page, _FIRST_ROWS)
+    except Asleep:
+        found = {"problem": "This cluster is asleep, and may have tasks for you. Open its task lists to wake it."}
     except ControlPlaneError as error:
         found = {"problem": error.message}
     return page.render("tasks/waiting", {"found": found, "origin": "?list=mine"})
