@@ -17,6 +17,7 @@ class LossKind(StrEnum):
     MESSAGES = "messages"
     EVENTS = "events"
     CASES = "cases"
+    FILES = "files"
     # Records of a log that the view has not read, which leave a gap.
     RECORDS = "records"
     # A log that has lost an unknown number of records.
@@ -27,6 +28,7 @@ class LossCause(StrEnum):
     """Why it was lost."""
 
     SIZE_LIMIT = "size_limit"
+    DOCUMENT_QUOTA = "document_quota"
     DISK_SHORTAGE = "disk_shortage"
     LOG_TRUNCATED = "log_truncated"
     DAMAGE = "damage"

@@ -18,15 +18,19 @@ _KINDS = {
     "messages": "message",
     "events": "outside event",
     "cases": "monitor case",
+    "files": "file",
     "records": "log record",
 }
 _SIZE_LIMIT = "size_limit"
+_DOCUMENT_QUOTA = "document_quota"
+_LIMITS = (_SIZE_LIMIT, _DOCUMENT_QUOTA)
 _LOST_DATA = "lost_data"
 _UNCOUNTED = "an unknown number of changes"
 # A log that continues after a loss skips twice this many positions or more, which release 1.8.0 counts as records.
 _MAX_RECORDS = 5 * 10**9
 _CAUSES = {
     _SIZE_LIMIT: "The history has reached its share of the disk: choose a larger size, or a shorter retention.",
+    _DOCUMENT_QUOTA: "Documents took more than half of their quota: raise it, or choose a shorter retention.",
     "disk_shortage": "The disk was nearly full, and the oldest entries made room.",
     "log_truncated": "The log could not be kept until the history had read it, which has left a gap.",
     "damage": "The history or the log was damaged.",
@@ -58,17 +62,17 @@ def read_history(status: Mapping[str, Any]) -> tuple[HistoryState, str]:
     if is_paused:
         return HistoryState.PAUSED, f"{_PAUSED} {message}"
     recent_from_ms = 1000 * (time.time() - ALERTED_FOR.total_seconds())
-    has_recent_fault = any(loss.get("cause") != _SIZE_LIMIT and loss["last_at"] > recent_from_ms for loss in losses)
+    has_recent_fault = any(loss.get("cause") not in _LIMITS and loss["last_at"] > recent_from_ms for loss in losses)
     return HistoryState.LOST if has_recent_fault else HistoryState.DELETED_EARLY, message
 
 
 def read_last_fault(status: Mapping[str, Any]) -> int | None:
-    """Return when a fault last cost history, in ms since 1970. Deletions at the size limit are no fault."""
+    """Return when a fault last cost history, in ms since 1970. Deletions at a limit are no fault."""
     losses = status.get("history_losses")
     if not isinstance(losses, list):
         return None
     return max(
-        (loss["last_at"] for loss in losses if _is_loss(loss) and loss.get("cause") != _SIZE_LIMIT), default=None
+        (loss["last_at"] for loss in losses if _is_loss(loss) and loss.get("cause") not in _LIMITS), default=None
     )
 
 

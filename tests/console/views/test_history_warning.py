@@ -38,7 +38,9 @@ def observe(fake, cluster, **status):
     return "".join(messages), OPERATOR_ALERTS["history"].select(Cluster.objects.all()).exists()
 
 
-@pytest.mark.parametrize(("cause", "is_alerted"), [("disk_shortage", True), ("size_limit", False)])
+@pytest.mark.parametrize(
+    ("cause", "is_alerted"), [("disk_shortage", True), ("size_limit", False), ("document_quota", False)]
+)
 def test_a_loss_is_shown_for_as_long_as_the_engine_reports_it(browser, alice, fake, cause, is_alerted):
     cluster = create_healthy(alice, cluster_request(region=REGION))
 

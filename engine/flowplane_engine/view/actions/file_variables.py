@@ -16,11 +16,13 @@ from typing import Final
 import msgspec
 
 from flowplane_engine.core.records.attachment_rows import VARIABLE_PREFIX
+from flowplane_engine.protocol.losses import LossCause, LossKind
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import FIRST_APPLICATIONS
 from flowplane_engine.support.times import HOUR, MINUTE
 from flowplane_engine.view.history.follower import ViewState
 from flowplane_engine.view.history.kept_files import list_file_ids
+from flowplane_engine.view.history.losses import LossCounter
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.history.tables.shared_values import select_value
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
@@ -32,6 +34,8 @@ UNUSED_MS: Final = HOUR
 # Beyond this share of the documents' quota, files go before their instances' history, but never sooner than this.
 _CROWDED_SHARE: Final = 0.5
 ENDED_MS: Final = 10 * MINUTE
+# The present time would not do, because a sweep may be held up, and another cell's clock may be behind.
+_STILL_USED: Final = 2**62
 _PAUSE_SECONDS: Final = 20
 _PAUSES_WITH_ROOM: Final = 30
 _AT_ONCE: Final = 1000
@@ -85,6 +89,8 @@ async def delete_unused_files(view: ReadSide) -> None:
                 is_due = created_at < progress.now - UNUSED_MS
             if is_due:
                 await view.node.fetch(commands.delete_document(file_id))
+                if file_id in uses:
+                    LossCounter(view.database, LossCause.DOCUMENT_QUOTA, progress.now).add(LossKind.FILES, 1)
                 excess_count -= 1
                 excess_bytes -= size
 
@@ -116,9 +122,9 @@ def _list_uses(view: ReadSide, ids: list[str]) -> dict[str, int]:
     for file_id, instance, ended_at, is_camunda7 in database.execute(_REFERENCES, (to_json(ids),)).fetchall():
         present = list_present(instance) if is_camunda7 and not ended_at else None
         is_overwritten = present is not None and file_id not in present
-        uses[file_id] = max(uses.get(file_id, 0), 0 if is_overwritten else ended_at or now)
+        uses[file_id] = max(uses.get(file_id, 0), 0 if is_overwritten else ended_at or _STILL_USED)
     database.execute(_FORGET_KEPT, (now - ENDED_MS,))
-    return uses | {file_id: now for (file_id,) in database.execute(_KEPT, (to_json(ids),))}
+    return uses | {file_id: _STILL_USED for (file_id,) in database.execute(_KEPT, (to_json(ids),))}
 
 
 def _list_present(database: sqlite3.Connection, instance: int) -> set[str] | None:

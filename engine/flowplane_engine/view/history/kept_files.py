@@ -1,7 +1,7 @@
 """Notes the File variables in messages and signals that wait, perhaps for longer than their senders' history lasts.
 
-A row of `kept_files` has a JSON list of ids, and one reason: an instance holds the event, a message is buffered until a
-time, or a partition keeps a signal. Signals are dropped by their count, so each has a row, even without files.
+A row of `kept_files` has a JSON list of ids, and one reason: an instance holds the event, a partition has the message
+with the row's `key`, or it keeps a signal. Signals are dropped by their count, so each has a row, even without files.
 """
 
 from __future__ import annotations
@@ -36,9 +36,13 @@ def list_file_ids(variables: bytes) -> list[str]:
 
 
 def note_message(execute: Callable[..., object], event: e.MessagePublished) -> None:
-    """Keep a message's files until it expires."""
-    row = to_json(list_file_ids(event.variables)), event.expires_at
-    execute("INSERT INTO kept_files (ids, until) VALUES (?, ?)", row)
+    """Keep a message's files. The engine may keep it for a suspended instance for months after it has expired."""
+    execute("REPLACE INTO kept_files (ids, key) VALUES (?, ?)", (to_json(list_file_ids(event.variables)), event.key))
+
+
+def release_message(execute: Callable[..., object], key: int, now: int) -> None:
+    """Note when the engine has dropped a message. Its row stays for a while, because a copy may be on its way."""
+    execute("UPDATE kept_files SET until = ? WHERE key = ?", (now, key))
 
 
 def apply_event(database: sqlite3.Connection, partition: int, event: e.Event) -> None:

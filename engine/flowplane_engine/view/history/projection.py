@@ -36,6 +36,7 @@ _END_MISSING: Final = (
     "UPDATE instances SET state = 'unknown', ended_at = :now WHERE state = 'active' AND {missing}",
     "UPDATE elements SET state = 'unknown', ended_at = :now WHERE ended_at IS NULL AND {missing}",
     "DELETE FROM attachments WHERE {missing}",
+    "UPDATE kept_files SET until = :now WHERE until IS NULL AND {missing}",
     "DELETE FROM waits WHERE {missing}",
     "DELETE FROM messages WHERE state = 'buffered' AND {missing}",
     """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL

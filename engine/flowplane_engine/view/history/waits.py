@@ -8,7 +8,7 @@ from flowplane_engine.core.records import events as e
 from flowplane_engine.core.records.causes import MessageReceipt
 from flowplane_engine.view.history.aggregates import Change
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
-from flowplane_engine.view.history.kept_files import ENCODED_PREFIX, note_message
+from flowplane_engine.view.history.kept_files import ENCODED_PREFIX, note_message, release_message
 from flowplane_engine.view.history.row_buffer import WaitRow
 from flowplane_engine.view.history.tables.database import key_range
 from flowplane_engine.view.history.tables.failure_details import ADD_FAILURE_DETAILS
@@ -309,6 +309,7 @@ class Waits:
         self._execute("UPDATE messages SET state = 'buffered', ended_at = NULL WHERE key = ?", (event.key,))
 
     def _expire_message(self, event: e.MessageExpired) -> None:
+        release_message(self._execute, event.key, self._elements.now)
         if event.is_deleted:
             self._execute("DELETE FROM messages WHERE key = ? AND state = 'buffered'", (event.key,))
         # If an instance has waited for it once, it is a duplicate or came after a timeout.

@@ -11,9 +11,11 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.actions.erasure.search import list_attachment_ids
 from flowplane_engine.view.actions.file_variables import delete_unused_files
 from flowplane_engine.view.history.retention import delete_old
+from flowplane_engine.view.stalls.early_deletions import find_early_deletions
 from tests.languages.bpmn import build
 from tests.node.camunda7.client import REVIEW, model
 from tests.view.cells.scenario import CellScenario
+from tests.view.scenario import ViewScenario
 
 FILE_ID = f"{VARIABLE_PREFIX}1"
 VARIABLES = json.dumps({"scan": {REFERENCE_MARK: "camunda", "documentId": FILE_ID}}).encode()
@@ -84,7 +86,65 @@ def test_a_file_waits_with_its_signal_for_a_suspended_instance(files):
 
 def test_a_buffered_message_holds_its_file(files):
     files.publish("later", "a", json.loads(VARIABLES), ttl=2 * DAY)
-    assert [files.outlasts(DAY, share=1), files.outlasts(2 * DAY)] == [True, False]
+    assert files.outlasts(DAY, share=1)
+    files.wait(DAY)
+    files.drop_expired_messages()
+    assert [files.outlasts(1), files.outlasts(1000)] == [True, False]
+
+
+def test_an_expired_message_holds_its_file_for_a_suspended_instance(files):
+    steps = build.catch("pause", build.signal("go")), build.catch("wait", build.message("scan", '="a"'))
+    receiver = build.process(build.start(), *steps, build.service_task("read", "read"), process_id="receiver")
+    files.do(1, "deploy", [("b.bpmn", receiver)])
+    files.settle()
+    key = files.do(2, "create_instance", "receiver").key
+    files.do(2, "suspend_instance", key)
+    files.do(2, "broadcast_signal", "go", b"{}")
+    files.publish("scan", "a", json.loads(VARIABLES), ttl=5)
+    files.drop_expired_messages()
+    assert files.outlasts(100 * DAY, share=1)
+
+    files.do(2, "resume_instance", key)
+    files.drop_expired_messages()
+
+    assert files.outlasts(DAY, share=1)
+    assert list_attachment_ids(files.several.views[2].database, [key]) == ([FILE_ID], [])
+
+
+@pytest.mark.parametrize(("ended_in", "running_in"), [(1, 2), (2, 1), (2, 2)])
+def test_an_ended_instance_leaves_its_file_to_a_running_one(files, ended_in, running_in):
+    files.do(running_in, "create_instance", "listener", VARIABLES)
+    files.do(ended_in, "create_instance", "process", VARIABLES)
+    files.complete(ended_in, "pay")
+    assert files.outlasts(DAY, share=1)
+
+    # The other cell's answer is an hour old by the first cell's clock.
+    files.several.views[1].follower.progress.now += 3_600_000
+    asyncio.run(delete_unused_files(files.several.views[1]))
+
+    assert files.leaders[1].state.attachments.find(FILE_ID)
+
+
+@pytest.mark.parametrize(("days", "count"), [(1, 1), (8, 0)])
+def test_only_a_deletion_before_the_end_of_the_history_is_reported(files, days, count):
+    files.do(2, "create_instance", "process", VARIABLES)
+    files.complete(2, "pay")
+    assert not files.outlasts(days * DAY, share=1)
+    stalls = find_early_deletions(files.several.views[1].database, files.now)
+    assert [it.explanation.endswith("deleted: 1 file.") for it in stalls] == [True] * count
+
+
+def test_a_message_that_a_snapshot_lacks_releases_its_file():
+    scenario = ViewScenario(build.process(build.start()))
+    for seconds in (1, DAY):
+        scenario.publish("later", "a", json.loads(VARIABLES), ttl=seconds)
+    scenario.is_following = False
+    scenario.wait(60)
+    list(scenario.projection.restore(memoryview(scenario.engine.snapshot()), 100))
+    assert scenario.database.execute("SELECT until FROM kept_files ORDER BY key").fetchall() == [
+        (scenario.now,),
+        (None,),
+    ]
 
 
 def test_an_overwritten_file_makes_room_once_no_variable_has_it(files):

@@ -180,7 +180,7 @@ MIGRATIONS: Final = {
     83: Migration(
         tables={
             "kept_files": """(number INTEGER PRIMARY KEY, ids TEXT, instance INT, until INT, signal_partition INT,
-                sent_at INT)"""
+                sent_at INT, key INT UNIQUE)"""
         },
         statements=("CREATE INDEX kept_signals_by_time ON kept_files (signal_partition, sent_at)",),
     ),
