@@ -50,6 +50,22 @@ def test_a_deletion_takes_the_kept_messages_that_its_preview_has_counted(client,
     assert client.http.post("messages/correlation", json={"name": name, "correlationKey": "d"}).status_code == 404
 
 
+@pytest.mark.parametrize("is_spared", [False, True])
+def test_an_expired_message_counts_once_however_many_instances_keep_it(client, is_spared):
+    name = f"shipped{is_spared}"
+    # The buffer spares the message for a further process, which could still begin to wait for it.
+    for number in range(3 + is_spared):
+        client.deploy(b.process(b.start(), b.catch("wait", b.message(name, "=id")), process_id=f"{name}{number}"))
+    for number in range(3):
+        started = call(client, "process-instances", processDefinitionId=f"{name}{number}", variables={"id": "a"})
+        call(client, f"process-instances/{started.json()['processInstanceKey']}/suspension")
+    call(client, "messages/publication", name=name, correlationKey="a", timeToLive=0)
+
+    results = [post(client, "messages/deletion", name=name, dry_run=it) for it in (True, False, True)]
+
+    assert [(it["count"], it["samples"]) for it in results] == [(1, ["a"]), (1, ["a"]), (0, [])]
+
+
 def test_a_pause_and_a_simultaneous_number_both_hold(client):
     changes = [{"type": str(n), **it} for n in range(10) for it in ({"concurrent_jobs": 3}, {"is_paused": True})]
 

@@ -404,6 +404,9 @@ class Removal(OwnMessage):
     is_dry_run: bool = False
     # If this has the last key of each partition, the removal is for the messages that suspended instances keep.
     kept_until: dict[int, int] = {}
+    # For those, the time at which each partition has counted its buffer, and the last instance that is done.
+    counted_at: dict[int, int] = {}
+    after_key: int = 0
 
 
 class Removed(OwnMessage):
@@ -414,6 +417,12 @@ class Removed(OwnMessage):
     last_key: int
     # When a cancellation began and ended. The clock of another cell may differ from that of the asking node.
     times: tuple[int, ...] = ()
+    # Several partitions can have an expired message or its copies, so only the asking node can count it once.
+    counted_at: int = 0
+    expired_keys: list[int] = []
+    expired_samples: dict[int, str] = {}
+    # The `after_key` for the rest, if this is only a portion.
+    next_after_key: int = 0
 
 
 class PartitionPurge(OwnMessage):

@@ -290,10 +290,7 @@ async def _ask_partitions(call: str, request: GatewayRequest, removals: list[Rem
             parts.append(part)
         if call == "DeleteMessages" and _may_have_suspensions(request):
             # The copies go last, since an instance that loses one takes the next message from the buffer.
-            last_keys = {removal.partition: part.last_key for removal, part in zip(removals, parts, strict=True)}
-            for removal in removals:
-                part = await request.handlers[call](replace(removal, kept_until=last_keys))
-                parts.append(part)
+            await _delete_copies(request, removals, parts)
     except (Refused, *NODE_ERRORS) as error:
         count = sum(part.count for part in parts)
         if is_dry_run or not count:
@@ -306,6 +303,25 @@ async def _ask_partitions(call: str, request: GatewayRequest, removals: list[Rem
             times = [since, node.clock.read_ms(), *(time for part in parts for time in part.times)]
             request.cancellations.add(CancellationReport(request.name, request.actor_id, min(times), max(times)))
     return parts
+
+
+async def _delete_copies(request: GatewayRequest, removals: list[Removal], parts: list[Removed]) -> None:
+    """Delete what suspended instances keep. Add to the buffers' `parts` the messages that they have not counted."""
+    buffers = {removal.partition: part for removal, part in zip(removals, parts, strict=True)}
+    last_keys = {partition: part.last_key for partition, part in buffers.items()}
+    counted_at = {partition: part.counted_at for partition, part in buffers.items()}
+    counted = {key for part in parts for key in part.expired_keys}
+    for removal in removals:
+        portion = replace(removal, kept_until=last_keys, counted_at=counted_at)
+        while True:
+            copies: Removed = await request.handlers["DeleteMessages"](portion)
+            keys = set(copies.expired_keys) - counted
+            counted |= keys
+            samples = [sample for key, sample in copies.expired_samples.items() if key in keys]
+            parts.append(Removed(len(keys), samples, copies.last_key))
+            if not copies.next_after_key:
+                break
+            portion = replace(portion, after_key=copies.next_after_key)
 
 
 def _may_have_suspensions(request: GatewayRequest) -> bool:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import Limits
+from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.changes import ChangeKind
 from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.message_buffer import Message
     from flowplane_engine.core.tables.snapshot_rows import MessageRow
     from flowplane_engine.node.gateway.own_protocol import (
         ClusterVariableChange,
@@ -33,6 +35,8 @@ if TYPE_CHECKING:
 
 MAX_SAMPLES: Final = 5
 _MAX_SAMPLE_LENGTH: Final = 200
+# The keys of a portion fit into one response.
+_PORTION_KEYS: Final = 100_000
 
 
 class ControlCalls:
@@ -143,7 +147,8 @@ class ControlCalls:
         keys = await _collect(partial(list_message_keys, state, request.name, request.correlation_key), last_key)
         first = [state.messages.get(key) or _read_paged(state, key) for key in keys[:MAX_SAMPLES]]
         samples = [message.correlation_key[:_MAX_SAMPLE_LENGTH] for message in first if message]
-        removed = Removed(0, samples, last_key)
+        now = partition.read_ms()
+        removed = Removed(0, samples, last_key, counted_at=now, expired_keys=await _select_expired(state, keys, now))
         if request.is_dry_run:
             removed.count = len(keys)
         while keys and not request.is_dry_run:
@@ -157,17 +162,23 @@ class ControlCalls:
         selection = MessageSelection(request.name, request.correlation_key, request.kept_until)
         removed = Removed(0, [], request.kept_until[request.partition])
         for root_key in await _collect(partial(list_keeper_keys, state, request.name), state.last_key):
+            if root_key <= request.after_key:
+                continue
             copies = selection.list_copies(state, root_key)
-            # The other ones were counted in their buffers.
-            expired = [it for it in copies if it.expires_at <= partition.read_ms()]
-            removed.count += len(expired)
-            samples = expired[: MAX_SAMPLES - len(removed.samples)]
-            removed.samples += [it.correlation_key[:_MAX_SAMPLE_LENGTH] for it in samples]
+            for copy in copies:
+                # The other ones were counted in their buffers.
+                if copy.expires_at <= request.counted_at.get(partition_of_key(copy.message_key), 0):
+                    removed.expired_keys.append(copy.message_key)
+                    if len(removed.expired_samples) < MAX_SAMPLES:
+                        removed.expired_samples[copy.message_key] = copy.correlation_key[:_MAX_SAMPLE_LENGTH]
             if copies and not request.is_dry_run:
                 keys = {it.message_key for it in copies}
                 await partition.submit(partition.engine.delete_kept_messages, root_key, keys)
             else:
                 await asyncio.sleep(0)
+            if len(removed.expired_keys) >= _PORTION_KEYS:
+                removed.next_after_key = root_key
+                break
         await partition.wait_for_disk()
         return removed
 
@@ -184,6 +195,22 @@ async def _collect(list_next: Callable[[int, int], list[int]], last_key: int) ->
         keys.extend(portion)
         await asyncio.sleep(0)
     return keys
+
+
+async def _select_expired(state: State, keys: array[int], now: int) -> list[int]:
+    """Return the messages that are only buffered because a late instance may need them, or that are about to go."""
+    first_on_disk = state.pages.find_due(with_timers=False)
+    has_expired_on_disk = first_on_disk is not None and first_on_disk[0] <= now
+    expired = []
+    for key in keys:
+        message: Message | MessageRow | None = state.messages.get(key)
+        if message is None and has_expired_on_disk:
+            message = _read_paged(state, key)
+            await asyncio.sleep(0)
+        if message is not None and message.expires_at <= now:
+            expired.append(key)
+    # A deletion must work even after an outage has piled up more than a response can name.
+    return expired[:_PORTION_KEYS]
 
 
 def _read_paged(state: State, key: int) -> MessageRow | None:
