@@ -152,7 +152,9 @@ class View:
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.all_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
-        self.change_log.recover(store)
+        # In a cluster, the active view may still finish an entry. The replicator decides when it takes over.
+        if not settings.generation:
+            self.change_log.recover(store)
 
     @property
     def retention_time(self) -> int:

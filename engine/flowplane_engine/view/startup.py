@@ -28,7 +28,7 @@ from flowplane_engine.view.settings.damaged_files import set_aside
 from flowplane_engine.view.settings.replication.files import Files
 from flowplane_engine.view.settings.replication.part import Origin, Part, write_entries
 from flowplane_engine.view.settings.replication.positions import Positions
-from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS, Replicator
+from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS, Replicator, WriteAhead
 from flowplane_engine.view.settings.replication.rows import Rows, Table
 from flowplane_engine.view.settings.store import SettingsStore
 
@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 
 # After this, a view that has its own files begins without the log servers, so that it can report their problem.
 PATIENCE_SECONDS: Final = 30.0
+_CHANGE_LOG: Final = "setting_changes"
 _BUILD: Final = "(SELECT user_version FROM pragma_user_version)"
 # No alert is written before its messages, and no repair before its instances. No file has the build 0: an alert stays
 # open although its stall's past is missing, and a restored repair stops, because the restore may be meant to undo it.
@@ -48,7 +49,7 @@ REPLICATED_TABLES: Final = (
     Table("deliveries", 32),
     Table("alerts", 32, watched="closed_at", from_replica="build = 0", from_backup="build = 0"),
     Table("interventions", 250),
-    Table("setting_changes", 50, is_copied=True),
+    Table(_CHANGE_LOG, 50, is_copied=True),
     Table("maskings", 100),
     Table("first_attempts", 100),
     Table("task_counters", 4),
@@ -104,6 +105,8 @@ async def start_view(
     for part in parts:
         write_entries(part, restored.entries, origin)
     replicator.add(parts, replica)
+    log = view.change_log
+    replicator.write_ahead = WriteAhead(_CHANGE_LOG, files.kind, lambda: log.recover(view.store), log.finish)
     _finish_restore(data, restored.entries)
     return view, replicator
 

@@ -6,8 +6,8 @@ import codecs
 import errno
 import os
 import sqlite3
-from contextlib import contextmanager, nullcontext, suppress
-from typing import TYPE_CHECKING, Final
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
@@ -16,7 +16,7 @@ from flowplane_engine.core.tables.change_log import ChangeFilter, ChangePage, fi
 from flowplane_engine.protocol.messages import MODELS_FOLDER, Section
 from flowplane_engine.view.change_log.fields import SECTIONS, describe_version, has_member, name_setting, split_setting
 from flowplane_engine.view.connectors.settings import Switch
-from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.database import sync_commits
 from flowplane_engine.view.monitors.comparison.comparisons import StoredModel
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.settings.authors import CHANGING_REQUEST
@@ -29,16 +29,23 @@ if TYPE_CHECKING:
     from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.settings.store import SettingsStore
 
-# Neighbouring rows are replicated together, so they are numbered without the gaps that ids have.
+# Neighbouring rows are replicated together, so they are numbered without the gaps that ids have. An entry is written
+# before its setting. Until that is replicated too, `unfinished` says how to tell whether it was stored.
 _TABLE: Final = """
-CREATE TABLE IF NOT EXISTS setting_changes (number INTEGER PRIMARY KEY, id INT UNIQUE, kind TEXT, content BLOB)"""
-# An entry is written before its setting. Until that is stored too, a row here says how the setting was before.
-_UNFINISHED_TABLE: Final = """
-CREATE TABLE IF NOT EXISTS unfinished_changes (id INT, section TEXT, subject TEXT, earlier_version BLOB,
-    PRIMARY KEY (section, subject))"""
-_FINISH: Final = "DELETE FROM unfinished_changes WHERE id = ?"
+CREATE TABLE IF NOT EXISTS setting_changes (number INTEGER PRIMARY KEY, id INT UNIQUE, kind TEXT, content BLOB,
+    unfinished BLOB)"""
+_INDEX: Final = "CREATE INDEX IF NOT EXISTS unfinished_entries ON setting_changes (id) WHERE unfinished NOT NULL"
+_UNFINISHED: Final = "SELECT id, unfinished FROM setting_changes WHERE unfinished NOT NULL ORDER BY id DESC"
+_FINISH: Final = "UPDATE setting_changes SET unfinished = NULL WHERE id = ?"
 _DELETE: Final = "DELETE FROM setting_changes WHERE id = ?"
 _decode = msgspec.msgpack.Decoder(Change).decode
+
+
+class _Unfinished(NamedTuple):
+    section: str
+    subject: str
+    earlier_version: bytes
+    later_version: bytes
 
 
 class ChangeLog:
@@ -48,7 +55,7 @@ class ChangeLog:
         self._database = database
         self._follower = follower
         database.execute(_TABLE)
-        database.execute(_UNFINISHED_TABLE)
+        database.execute(_INDEX)
 
     @contextmanager
     def recording(
@@ -59,25 +66,33 @@ class ChangeLog:
         if change is None:
             yield
             return
-        self._add(change, section, describe_version(section, before))
+        versions = describe_version(section, before), describe_version(section, after)
+        self._add(change, _Unfinished(section, subject, *versions))
         try:
+            sync_commits(self._database)
             yield
         except Exception:
             self._database.execute(_DELETE, (change.id,))
-            self._database.execute(_FINISH, (change.id,))
             raise
         # The setting is stored by now. After a failure, the next change removes the surplus.
         with suppress(sqlite3.OperationalError):
-            self._database.execute(_FINISH, (change.id,))
             self._database.executemany(_DELETE, zip(find_surplus(read_own(self._database, change.kind))))
 
     def recover(self, store: SettingsStore) -> None:
-        """Delete the entries whose settings a crash has left unchanged. All sections must be open."""
-        database = self._database
-        for change_id, section, subject, earlier in database.execute("SELECT * FROM unfinished_changes").fetchall():
-            if describe_version(section, read_setting(store, section, subject)) == earlier:
-                database.execute(_DELETE, (change_id,))
-            database.execute(_FINISH, (change_id,))
+        """Delete the entries whose changes a crash or a failover has lost. All sections must be open."""
+        by_setting: dict[tuple[str, str], dict[int, _Unfinished]] = {}
+        for change_id, content in self._database.execute(_UNFINISHED):
+            entry = msgspec.msgpack.decode(content, type=_Unfinished)
+            by_setting.setdefault((entry.section, entry.subject), {})[change_id] = entry
+        for (section, subject), entries in by_setting.items():
+            version = describe_version(section, read_setting(store, section, subject))
+            self._database.executemany(_DELETE, zip(_list_lost(entries, version)))
+
+    def finish(self) -> None:
+        """Note that the settings of all entries are replicated. On a full disk, a later call does that."""
+        with suppress(sqlite3.OperationalError):
+            for change_id, _ in reversed(self._database.execute(_UNFINISHED).fetchall()):
+                self._database.execute(_FINISH, (change_id,))
 
     def find_default(self, section: str) -> msgspec.Struct | None:
         """Return the setting that is in effect while a section is empty."""
@@ -104,17 +119,27 @@ class ChangeLog:
         name = name_setting(kind, subject, after or before or {})
         return Change(change_id, now, kind.value, subject, name, request.actor_id or "", before, after, sets_secret)
 
-    def _add(self, change: Change, section: str, earlier_version: bytes) -> None:
-        row = change.id, change.kind, msgspec.msgpack.encode(change)
-        unfinished = change.id, section, change.subject, earlier_version
+    def _add(self, change: Change, unfinished: _Unfinished) -> None:
+        row = change.id, change.kind, msgspec.msgpack.encode(change), msgspec.msgpack.encode(unfinished)
         try:
-            with nullcontext() if self._database.in_transaction else transaction(self._database):
-                self._database.execute("REPLACE INTO unfinished_changes VALUES (?, ?, ?, ?)", unfinished)
-                self._database.execute("INSERT INTO setting_changes VALUES (NULL, ?, ?, ?)", row)
+            self._database.execute("INSERT INTO setting_changes VALUES (NULL, ?, ?, ?, ?)", row)
         except sqlite3.OperationalError as error:
             if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
                 raise
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)) from None
+
+
+def _list_lost(newest_first: dict[int, _Unfinished], stored_version: bytes) -> list[int]:
+    """Return the ids of a setting's entries that came after its stored version."""
+    lost: list[int] = []
+    for change_id, entry in newest_first.items():
+        if entry.later_version == stored_version:
+            return lost
+        lost.append(change_id)
+        if entry.earlier_version == stored_version:
+            return lost
+    # The view itself has changed the setting since.
+    return []
 
 
 def read_setting(store: SettingsStore, section: str, subject: str) -> msgspec.Struct | None:

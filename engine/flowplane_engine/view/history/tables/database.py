@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.support.files import sync
 from flowplane_engine.support.key_paths import find_key, split_path
 from flowplane_engine.view.history.tables import sum_tables
 from flowplane_engine.view.history.tables.list_indexes import LIST_INDEXES
@@ -246,3 +247,10 @@ def measure_bytes(database: sqlite3.Connection) -> tuple[int, int]:
 def key_range(partition: int) -> tuple[int, int]:
     """Return a partition's lowest and highest key."""
     return partition << PARTITION_SHIFT, (partition + 1 << PARTITION_SHIFT) - 1
+
+
+def sync_commits(database: sqlite3.Connection) -> None:
+    """Put the commits so far on the disk, for which they do not wait by themselves. Raises `OSError`."""
+    (file,) = database.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
+    if file:
+        sync(f"{file}-wal")

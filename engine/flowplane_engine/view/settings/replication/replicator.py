@@ -12,7 +12,7 @@ import hashlib
 import secrets
 import zlib
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
@@ -40,12 +40,27 @@ class _Failed(Exception):
     """The log servers do not answer, or have another revision."""
 
 
+class WriteAhead(NamedTuple):
+    """Keeps a log true to the part that it describes, although the log servers take one entry at a time.
+
+    Attributes:
+        recover: deletes the log's unfinished records whose changes the part lacks.
+        finish: marks all records as finished.
+    """
+
+    log_kind: str
+    described_kind: str
+    recover: Callable[[], None]
+    finish: Callable[[], None]
+
+
 class Replicator:
     """Writes what has changed in its parts, in their order.
 
     Attributes:
         is_replicated: the log servers have got all that the view began with.
         is_in_use: the view acts on its settings, so they must not be replaced any more.
+        write_ahead: names a log, which is written before all other parts, and again when it is finished.
     """
 
     def __init__(
@@ -54,6 +69,7 @@ class Replicator:
         """`generation` is 0 on a single node, which needs no lease."""
         self.mirror = Mirror(data, generation)
         self.is_in_use = False
+        self.write_ahead: WriteAhead | None = None
         self._lease = Lease(generation, secrets.token_hex(8)) if generation else None
         self._has_taken_over = False
         self._is_leased = False
@@ -140,9 +156,10 @@ class Replicator:
 
     async def _write_changes(self) -> None:
         head = self._head or await self._compare(ReadEntries(creates=self._lease is not None))
-        for kind, part in self._parts.items():
-            self._unwritten |= {f"{kind}/{it}" for it in part.take_changed()}
-        while contents := self._read_unwritten():
+        if self.write_ahead and not self.is_replicated:
+            self.write_ahead.recover()
+        self._note_changes(*self._parts)
+        while contents := self._prepare_batch():
             head = head if head.id else await self._compare(ReadEntries(creates=True))
             await self._write(head, contents)
         # Any write ends a loss, even if this view had none of the lost entries.
@@ -153,13 +170,29 @@ class Replicator:
             head.write(self._data)
         self.is_replicated = True
 
-    def _read_unwritten(self) -> dict[str, bytes]:
+    def _note_changes(self, *kinds: str) -> None:
+        for kind in kinds:
+            self._unwritten |= {f"{kind}/{it}" for it in self._parts[kind].take_changed()}
+
+    def _prepare_batch(self) -> dict[str, bytes]:
+        ahead = self.write_ahead
+        if ahead is None:
+            return self._read_unwritten(*self._parts)
+        # A change during the last write must neither overtake its record, nor count as finished.
+        self._note_changes(ahead.log_kind, ahead.described_kind)
+        if contents := self._read_unwritten(ahead.log_kind, *(it for it in self._parts if it != ahead.log_kind)):
+            return contents
+        ahead.finish()
+        self._note_changes(ahead.log_kind)
+        return self._read_unwritten(ahead.log_kind)
+
+    def _read_unwritten(self, *kinds: str) -> dict[str, bytes]:
         """Return the next entries that differ from the log servers'."""
         contents = {}
         size = 0
-        for kind, part in self._parts.items():
+        for kind in kinds:
             for name in sorted(it for it in self._unwritten if it.startswith(f"{kind}/")):
-                content = _pack(part.read(name.partition("/")[2]))
+                content = _pack(self._parts[kind].read(name.partition("/")[2]))
                 if _digest(content) == self._digests.get(name, b""):
                     self._unwritten.remove(name)
                     continue

@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from flowplane_engine.support.files import sync
-from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.database import sync_commits, transaction
 from flowplane_engine.view.settings.replication.part import Origin, Part
 
 if TYPE_CHECKING:
@@ -97,6 +96,5 @@ class Rows(Part):
         return True
 
     def sync(self) -> None:
-        """See `Part`. The view's commits do not wait for the disk."""
-        (file,) = self._database.execute("SELECT file FROM pragma_database_list WHERE name = 'main'").fetchone()
-        sync(f"{file}-wal")
+        """See `Part`."""
+        sync_commits(self._database)
