@@ -4,6 +4,7 @@
   if (!host) return;
   const { schema, variables, documents, session } = host.dataset;
   const INVALID = "Correct the marked fields.";
+  const TOO_EARLY = "Nothing was submitted, because the form had not loaded yet. Check it, and then try again.";
   const MAX_FILE_BYTES = 10 * 1024 * 1024;
   const [frame, note] = [host.querySelector("iframe"), host.querySelector("[role=alert]")];
   const form = host.closest("form");
@@ -109,6 +110,7 @@
     pressed = event.submitter;
     if (!frame || event.submitter?.name === "without_form") send();
     else if ("shown" in host.dataset) tell("submit");
+    else if (note.hidden) say(TOO_EARLY);
   });
 
   // Resolves to what a draft would lack, after the frame has uploaded the chosen files and reported its entries.
