@@ -10,6 +10,8 @@ from django import forms
 from console.forms.changes import ChoiceForm
 from provisioning.domain.sizing import GROWTH_PERCENT, MAX_DISK_GIB, MIB_PER_GIB
 
+_THRESHOLD = f"{GROWTH_PERCENT}\N{NO-BREAK SPACE}%"
+
 
 def disk_choices(disk_mib: int, current_gib: int = 0) -> list[tuple[str, str]]:
     """Return the powers of two above a disk, and a current choice that the API may have made."""
@@ -35,17 +37,21 @@ class CeilingsForm(ChoiceForm):
     max_disk_gib = forms.TypedChoiceField(
         label="Largest disk of each node",
         coerce=int,
-        help_text=f"The disk doubles when it or the history’s share is {GROWTH_PERCENT} % full. It never shrinks.",
+        required=False,
+        empty_value=None,
+        help_text=f"The disk doubles when it or the history’s share is {_THRESHOLD} full. It never shrinks.",
     )
     max_size = forms.ChoiceField(
         label="Largest size",
         required=False,
-        help_text=f"The cluster gets the next size when its memory stays {GROWTH_PERCENT} % full. Its nodes restart.",
+        help_text=f"The cluster gets the next size when its memory stays {_THRESHOLD} full. Its nodes restart.",
     )
 
-    def __init__(self, *args: Any, sizes: Iterable[Any], **kwargs: Any) -> None:
+    def __init__(self, *args: Any, sizes: Iterable[Any], beyond_plan: Iterable[str], **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         field = self.fields["max_size"]
         assert isinstance(field, forms.ChoiceField)
         named = {size.slug: f"{size.name} ({size.memory_mib:,} MiB of memory)" for size in sizes}
+        for slug in beyond_plan:
+            named[slug] += ", beyond your plan"
         field.choices = [("", "Do not grow"), *named.items()]

@@ -407,6 +407,11 @@ class Cluster(OwnedByOrganization):
         return max(self.disk_mib, self.largest_size.disk_mib, self.max_disk_gib * MIB_PER_GIB)
 
     @property
+    def is_below_disk_ceiling(self) -> bool:
+        """Whether its disk can still grow by itself."""
+        return self.disk_mib < self.max_disk_gib * MIB_PER_GIB
+
+    @property
     def growth_warnings(self) -> list[str]:
         """Why it does not get the disk or memory that it needs."""
         return [explain_obstacle(*entry) for entry in sorted(self.growth_obstacles.items())]

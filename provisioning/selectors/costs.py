@@ -31,6 +31,7 @@ class CostChange:
     after: int
     runs_afterwards: bool
     highest: int | None = None
+    has_other_clusters: bool = False
 
     @property
     def on_top(self) -> list[PriceRule]:
@@ -125,7 +126,19 @@ def estimate_change(
         highest = prices.estimate_month(
             replace(at_ceilings, disk_mib=max(at_ceilings.disk_mib, after.disk_mib)), others
         )
-    return CostChange(prices, *amounts, runs_afterwards=bool(after and after.is_running), highest=highest)
+    return CostChange(
+        prices,
+        *amounts,
+        runs_afterwards=bool(after and after.is_running),
+        highest=highest,
+        has_other_clusters=bool(others),
+    )
+
+
+def estimate_ceilings(row: Cluster) -> CostChange | None:
+    """Return the cost of a cluster as it is, and at the ceilings that it has. None without ceilings or prices."""
+    footprint = load_footprint(row.pk)
+    return estimate_change(row, footprint, footprint, sets_ceiling=bool(row.max_disk_gib or row.max_size_id))
 
 
 def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:

@@ -58,6 +58,31 @@ def test_a_ceiling_shows_its_highest_price(send):
     assert "needs a restart" in preview["warnings"][0]
 
 
+def test_the_console_says_that_an_expansion_beyond_the_ceiling_ends_the_growth(market, browser, ada, cluster, send):
+    warnings = [str(send("/expand-disk?dry_run=true", disk_gib=gib)["warnings"]) for gib in (3, 5)]
+
+    send("/expand-disk", disk_gib=5)
+    market.reconcile()
+
+    assert ["stops growing" in it for it in warnings] == [False, True]
+    assert "grows no further" in text_of(browser(ada), f"/clusters/{cluster.pk}/size")
+
+
+def test_the_console_explains_a_price_that_depends_on_other_clusters(market, browser, ada, cluster):
+    market.create(ada, "micro", name="second")
+
+    assert "adds to the cost of your other clusters" in text_of(browser(ada), f"/clusters/{cluster.pk}/expand-disk")
+
+
+def test_the_console_marks_the_ceilings_for_which_the_plan_has_no_room(browser, ada, cluster):
+    LimitException.objects.create(organization=ada.organization, max_memory_mib=2048)
+    form = browser(ada).get(f"/clusters/{cluster.pk}/growth").context["form"]
+
+    _, smallest, *_, largest = (label for _, label in form.fields["max_size"].choices)
+
+    assert ["beyond your plan" in it for it in (smallest, largest)] == [False, True]
+
+
 def test_the_console_shows_the_highest_price_and_saves_the_ceilings(browser, ada, cluster):
     client, path = browser(ada), f"/clusters/{cluster.pk}"
     form = {"generation": 1, "max_disk_gib": "8", "max_size": "small"}
@@ -66,6 +91,7 @@ def test_the_console_shows_the_highest_price_and_saves_the_ceilings(browser, ada
 
     client.post(f"{path}/growth", form)
 
+    assert "€51.80" in text_of(client, f"{path}/growth")
     assert "grows up to 8 GiB" in text_of(client, f"{path}/size")
     assert "€0.10" in text_of(client, f"{path}/expand-disk")
 

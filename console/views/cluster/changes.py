@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
@@ -39,6 +39,7 @@ from provisioning import policy, selectors, services
 from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail
+from provisioning.selectors.costs import estimate_ceilings, size_offers
 from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.selectors.options import sizes_with_more_memory
 from provisioning.services.moves.requests import move_cluster, recover_cluster
@@ -138,7 +139,7 @@ class ChoicePage(ChangePage):
     choices: Callable[[ClusterDetail], Iterable[tuple[str, str]]] = lambda _detail: ()
     empty_message: str = ""
     initial: Callable[[ClusterDetail], dict[str, Any]] = lambda _detail: {}
-    form_arguments: Callable[[ClusterDetail], dict[str, Any]] = lambda _detail: {}
+    form_arguments: Callable[[Actor, ClusterDetail], dict[str, Any]] = lambda _actor, _detail: {}
     return_to: str = "console:cluster"
 
 
@@ -168,8 +169,10 @@ def _disk_ceilings(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
     return [("0", "Do not grow"), *disk_choices(detail.row.disk_mib, detail.row.max_disk_gib)]
 
 
-def _size_ceilings(detail: ClusterDetail) -> dict[str, Any]:
-    return {"sizes": filter(None, [*sizes_with_more_memory(detail.row), detail.row.max_size])}
+def _size_ceilings(actor: Actor, detail: ClusterDetail) -> dict[str, Any]:
+    sizes = [size for size in (*sizes_with_more_memory(detail.row), detail.row.max_size) if size]
+    offers = size_offers(actor, sizes, detail.row).by_size
+    return {"sizes": sizes, "beyond_plan": [slug for slug, offer in offers.items() if offer.exceeds]}
 
 
 def _current_ceilings(detail: ClusterDetail) -> dict[str, Any]:
@@ -266,7 +269,7 @@ def cluster_choice(request: HttpRequest, actor: Actor, cluster_id: UUID, choice_
             return redirect("console:cluster" if operation.finished_at is None else choice.return_to, cluster_id)
         renew_generation(form, detail.row.spec_generation)
     context = {"cluster": detail, "choice": choice, "form": form, "size_offers": offer_sizes(actor, form, detail.row)}
-    context |= _preview_context(choice, actor, cluster_id, form)
+    context |= _preview_context(choice, actor, detail, form)
     return render(request, "console/cluster_choice.html", context, status=status_of(form))
 
 
@@ -277,7 +280,7 @@ def cluster_choice_preview(request: HttpRequest, actor: Actor, cluster_id: UUID,
     choice = CHOICES[choice_name]
     detail, form = _load_form(request, actor, cluster_id, choice)
     form.is_valid()
-    context = {"cluster": detail, **_preview_context(choice, actor, cluster_id, form)}
+    context = {"cluster": detail, **_preview_context(choice, actor, detail, form)}
     return render(request, "console/parts/choice_preview.html", context)
 
 
@@ -288,13 +291,15 @@ def _load_form(
     detail = selectors.cluster(actor, cluster_id)
     initial = {"generation": detail.row.spec_generation} | choice.initial(detail)
     return detail, choice.form(
-        request.POST or None, initial=initial, choices=choice.choices(detail), **choice.form_arguments(detail)
+        request.POST or None, initial=initial, choices=choice.choices(detail), **choice.form_arguments(actor, detail)
     )
 
 
-def _preview_context(choice: ChoicePage, actor: Actor, cluster_id: UUID, form: ChoiceForm) -> dict[str, Any]:
+def _preview_context(choice: ChoicePage, actor: Actor, detail: ClusterDetail, form: ChoiceForm) -> dict[str, Any]:
     """Return the preview of the chosen option, or the reason it would be rejected."""
     if not form.choices or (form.is_bound and form.errors):
         return {"preview": None, "refusal": ""}
-    preview, refusal = preview_change(choice.service, actor=actor, cluster_id=cluster_id, **form.service_arguments())
+    preview, refusal = preview_change(choice.service, actor=actor, cluster_id=detail.row.pk, **form.service_arguments())
+    if preview and not preview.changes and isinstance(form, CeilingsForm):
+        preview = replace(preview, cost=estimate_ceilings(detail.row))
     return {"preview": preview, "refusal": refusal}

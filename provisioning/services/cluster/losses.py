@@ -10,6 +10,7 @@ from django.db.models.functions import Now
 
 from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
+from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.policy.kinds import declaration_of
@@ -150,6 +151,8 @@ def warn_of_room(operation: Operation) -> list[str]:
         warnings.append("More memory needs a restart, which disconnects clients briefly and can come at any time.")
     if "plan_type" in changes and row.max_size is not None and not row.max_size.has_layout_of(row.size):
         warnings.append("The memory stops growing by itself, until you choose a largest size with the new layout.")
+    if "disk_mib" in changes and row.is_below_disk_ceiling and changes["disk_mib"][1] >= row.max_disk_gib * MIB_PER_GIB:
+        warnings.append(f"The disk stops growing by itself, until you raise its ceiling of {row.max_disk_gib:,} GiB.")
     has_ceiling = row.max_disk_gib or row.max_size_id
     if "release" in changes and has_ceiling and not supports(row.release_id, Feature.DISK_EXPANSION):
         warnings.append("On this release, the cluster does not grow by itself.")
