@@ -191,16 +191,27 @@ def member_addresses(actor: Actor) -> list[tuple[UUID, str]]:
 
 
 def actor_names(actor: Actor, principal_ids: Iterable[str]) -> dict[str, str]:
-    """Return the addresses of members and the names of credentials, as far as the actor may list them. One query."""
-    ids = [it for it in principal_ids if re.fullmatch("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", it)]
+    """Return the addresses of members and the names of credentials, as far as the actor may list them. One query.
+
+    A credential is found by its id, or by its client id.
+    """
+    wanted = set(principal_ids)
+    ids = [it for it in wanted if re.fullmatch("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", it)]
+    client_ids = [it for it in wanted if re.fullmatch(r"[\w-]+", it, re.ASCII)]
     members = Membership.objects.for_organization(actor.organization).filter(
         user_id__in=ids if Permission.MEMBERS_READ in actor.permissions else ()
     )
-    credentials = _credentials(actor).filter(pk__in=ids if Permission.CREDENTIALS_READ in actor.permissions else ())
+    credentials = _credentials(actor).filter(Q(pk__in=ids) | Q(client_id__in=client_ids))
+    if Permission.CREDENTIALS_READ not in actor.permissions:
+        credentials = credentials.none()
     rows = members.values_list("user_id", "user__email", Value("")).union(
-        credentials.values_list("pk", "name", Value(" (credential)"))
+        credentials.values_list("pk", "name", "client_id")
     )
-    return {str(pk): name + suffix for pk, name, suffix in rows}
+    names = {}
+    for pk, name, client_id in rows:
+        for principal_id in wanted & {str(pk), client_id}:
+            names[principal_id] = f"{name} (credential)" if client_id else name
+    return names
 
 
 def read_notifications(actor: Actor, known: list[Membership] | None = None) -> set[UUID]:

@@ -16,6 +16,7 @@ from django.utils.safestring import SafeString
 from console.labels import format_duration
 from console.times import format_time
 from console.workflows import error_texts, words
+from console.workflows.change_words import word_differences
 from console.workflows.load import plot_load
 from console.workflows.performance.figures import format_span
 from console.workflows.plots import plot_hours
@@ -27,6 +28,7 @@ register.filter(words.missing_variable)
 register.filter(words.token_mark)
 register.filter(words.token_reason)
 register.filter(error_texts.headline)
+register.filter(word_differences)
 register.filter("span", format_span)
 register.simple_tag(error_texts.trace)
 register.simple_tag(plot_hours)

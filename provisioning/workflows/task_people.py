@@ -85,7 +85,8 @@ def without_inherited(actor: Actor, tasks: list[Json]) -> list[Json]:
 def name_authors(actor: Actor, notes: list[Json]) -> None:
     """Add the `author` to a task's comments and draft. Whoever sees a task learns who has written on it."""
     if ids := {it["actor_id"] for it in notes if it["actor_id"]}:
-        names = actor_names(replace(actor, permissions=actor.permissions | {Permission.MEMBERS_READ}), ids)
+        permissions = actor.permissions | {Permission.MEMBERS_READ, Permission.CREDENTIALS_READ}
+        names = actor_names(replace(actor, permissions=permissions, limits=None), ids)
         for note in notes:
             if note["actor_id"] in names:
                 note["author"] = names[note["actor_id"]]

@@ -214,3 +214,27 @@ def test_an_assistant_gets_the_counts_and_first_entries_of_a_large_result():
     short = json.loads(encode_result(page))
     assert (len(short["items"]), short["next_cursor"]) == (20, page["next_cursor"])
     assert json.loads(encode_result({"tokens": tokens[:60]})) == {"tokens": tokens[:60]}
+
+
+@pytest.mark.parametrize(
+    ("command", "lookups", "exit_code"),
+    [
+        ("suspend {} --instance 123", [404], 5),
+        ("resume {} --process typo", [404], 5),
+        ("resume {} --instance 123", [200], 0),
+        ("move-timer {} typo --by 2d", [], 5),
+        ("retry {} --process typo", [], 0),
+    ],
+)
+def test_a_repair_tells_a_wrong_name_from_nothing_to_do(flowctl, server, command, lookups, exit_code):
+    server.answers.append((200, {"instance_count": 0, "samples": [], "preview_id": "a"}))
+    server.answers += [(status, {"code": "not_found", "detail": "There is none."}) for status in lookups]
+
+    assert flowctl(f"{command.format(ID)} --yes").exit_code == exit_code
+
+
+def test_the_preview_of_a_moved_timer_shows_both_times(flowctl, server):
+    timer = {"instance_key": "7", "due_at": "2030-01-15T12:00:00Z", "new_due_at": "2031-01-15T12:00:00Z"}
+    server.answers.append((200, {"instance_count": 1, "samples": [{"key": "7"}], "timers": [timer], "preview_id": "a"}))
+
+    assert re.search("7 .*2030.*2031", flowctl(f"move-timer {ID} late --by 365d --dry-run").output)

@@ -137,8 +137,9 @@ def run_a_process(flowctl, folder):
     assert flowctl("retry orders --json")["succeeded_count"] == 0
     flowctl("suspend orders --yes", 2)
     flowctl("move-timer orders late --by soon", 2)
-    for command in ("retry-now orders --job-type none", "move-timer orders none --by -2h"):
-        assert flowctl(f"{command} --json")["succeeded_count"] == 0
+    assert flowctl("retry-now orders --job-type none --json")["succeeded_count"] == 0
+    flowctl("move-timer orders none --by -2h", 5)
+    flowctl("suspend orders --instance 123 --yes", 5)
     key = flowctl("api list_instances cluster_id=orders state=active --json")["items"][0]["key"]
     for command in ("suspend", "resume"):
         assert flowctl(f"{command} orders --instance {key} --yes --json")["succeeded_count"] == 1

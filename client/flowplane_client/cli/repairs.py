@@ -12,7 +12,7 @@ import click
 from flowplane_client.changes import preview_repair
 from flowplane_client.cli import common, output
 from flowplane_client.cli.common import cluster_argument, get_client
-from flowplane_client.errors import InvalidRequest, OperationFailed
+from flowplane_client.errors import InvalidRequest, NotFound, OperationFailed
 
 _UNIT_MS = {"s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
@@ -27,12 +27,30 @@ def _filter_options(command: Callable[..., None]) -> Callable[..., None]:
     return command
 
 
+def _check_names(cluster_id: str, keys: tuple[str, ...], process: str | None) -> None:
+    """Raise `NotFound` for a mistyped key or process, which would look as if there were nothing to do."""
+    client = get_client()
+    for key in keys:
+        client.get_instance(cluster_id=cluster_id, instance_key=key)
+    if process:
+        client.get_process(cluster_id=cluster_id, process_id=process)
+
+
 def _repair(cluster: str, verb: str, action: dict[str, Any], key: tuple[str, ...], **filters: Any) -> None:
     client = get_client()
     cluster_id = client.find_cluster_id(cluster)
     change = preview_repair(client, cluster_id, common.drop_unset(action), key=key or None, **filters)
     count, samples = change.preview["instance_count"], change.preview["samples"]
-    table = output.format_table(samples, "sample=key process=process_id business_key") if samples else ()
+    # Scripts for earlier releases rely on `retry` succeeding without a match.
+    if count < max(len(key), 1) and action["type"] != "retry":
+        _check_names(cluster_id, key, filters["process"])
+    if not count and action["type"] == "move_timer":
+        raise NotFound(f"No selected instance waits for a timer with the element id {action['element']!r}.")
+    columns = "sample=key process=process_id business_key"
+    if timers := {it["instance_key"]: it for it in change.preview.get("timers", ())}:
+        samples = [it | timers.get(it["key"], {}) for it in samples]
+        columns += " due=due_at new_due=new_due_at"
+    table = output.format_table(samples, columns) if samples else ()
     common.show_preview(change, [f"Instances to {verb}: {count}", *table, *change.preview.get("warnings", ())])
     if not count:
         counts = {f"{name}_count": 0 for name in ("succeeded", "failed", "skipped", "pending")}

@@ -46,3 +46,10 @@ def test_entries_have_all_that_a_person_can_set():
     # The tenant id is no setting: it is a part of the first deployment, which has its entry.
     # Nor is an import, whose steps are in the audit trail.
     assert set(Controls.__struct_fields__) == {*Limits._fields, "paused", "pauses", "tenant_id", "current_import"}
+
+
+def test_a_process_and_a_form_with_one_id_are_named_once():
+    engine = Engine()
+    form = b'{"id": "process", "type": "default", "components": []}'
+    engine.deploy([("a.bpmn", ONE_TASK), ("a.form", form)], author=ANN)
+    assert [(it.subject, len(it.versions)) for it in engine.state.changes] == [("process", 2)]

@@ -10,8 +10,8 @@ from django.db.models.functions import Now
 
 from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
-from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
+from provisioning.domain.sizing import MIB_PER_GIB
 from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.backups import surplus_backups

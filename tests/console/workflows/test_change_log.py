@@ -3,14 +3,16 @@
 import re
 
 import pytest
+from django.utils.html import strip_tags
 
 from console.workflows.change_log import SETTING_PAGES
 from provisioning.models import Cluster
 from provisioning.workflows.contract import ROUTES, members_of
 from tenants.models import AuditEvent
 from tenants.roles import Role
+from tenants.selectors import actor_names
 from tests.console.pages import text_of
-from tests.factories import make_person
+from tests.factories import make_credential, make_person
 from tests.provisioning.rows import make_healthy
 from tests.views import ORDER_MODEL_BODY, view_engine
 
@@ -211,6 +213,18 @@ def test_a_member_finds_yesterdays_value_and_restores_it(call, view, browser, al
     assert [it["differences"] for it in call("list_changes", body={"name": "THRESHOLD"})["items"]] == [[]] * 4
 
 
+def test_the_list_has_words_for_settings_and_leaves_a_variables_json_alone(call, view, browser, bob):
+    call("set_job_limit", body={"type": "worded", "concurrent_jobs": 1})
+    call("set_job_limit", body={"type": "worded", "jobs_per_minute": 1, "is_paused": True})
+    call("store_cluster_variable", body={"name": "worded", "value": "true"})
+
+    shown = strip_tags(text_of(browser(bob), f"{view}/changes?name=worded"))
+
+    assert "Paused from no → to yes" in shown
+    assert "Jobs per minute from not set → to 1" in shown
+    assert "Value to true" in shown
+
+
 def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, browser, bob):
     session = browser(bob)
     first = view_engine.deploy("returned")
@@ -248,6 +262,24 @@ def test_undoing_a_first_deployment_deletes_its_version(call, view, view_engine,
     browser(bob).post(f"{view}/changes/{find_latest(call)['id']}/undo")
     assert call("list_resources", body={"id": "mistake"})["items"] == []
     assert find_latest(call)["differences"] == [{"name": "Version of process mistake", "before": "1", "after": None}]
+
+
+def test_a_first_deployment_with_running_instances_offers_no_undo(call, view, view_engine, browser, bob):
+    view_engine.deploy("used")
+    view_engine.start("used")
+
+    shown = text_of(browser(bob), f"{view}/changes/{find_latest(call)['id']}/undo")
+
+    assert "they have 1 running instance" in shown
+    assert "Undo change</button>" not in shown
+
+
+def test_a_credential_is_named_by_its_client_id_only_in_its_organization(alice, charlie):
+    client_id = make_credential(alice, name="Deployer").credential.client_id
+
+    names = [actor_names(it.actor, [client_id]) for it in (alice, charlie)]
+
+    assert names == [{client_id: "Deployer (credential)"}, {}]
 
 
 def test_the_sample_has_an_author_and_pages_join_both_parts_of_the_log(call, alice):

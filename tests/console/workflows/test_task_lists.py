@@ -244,6 +244,16 @@ def test_task_mails_do_not_ask_a_sleeper(cluster, sales, workers, view_engine):
     assert int(response.text) == subscription.counter
 
 
+@pytest.mark.parametrize("is_asleep", [False, True])
+def test_the_number_on_a_tab_does_not_ask_a_sleeper(browser, cluster, sales, workers, view_engine, is_asleep):
+    view_engine.add_task(groups=[sales.name])
+    Cluster.objects.update(sleeps_when_unused=True, is_asleep=is_asleep)
+
+    shown = browser(workers[0]).get(page("view_count_tasks", cluster.pk)).text
+
+    assert bool(re.search(r"\d", shown)) is not is_asleep
+
+
 def choices(session, address):
     return [html.unescape(it) for it in re.findall(r'name="task" value="([^"]+)"', session.get(address).text)]
 
@@ -299,6 +309,16 @@ def test_a_comment_follows_its_authors_rename(api, tasks, sales, workers, view_e
     workers[0].user.save()
     (comment,) = api(workers[1]).get(f"{task}/form").json()["comments"]
     assert (comment["author"], comment["may_delete"]) == ("renamed@example.com", False)
+
+
+def test_a_clerk_sees_which_credential_has_commented(api, bearer, alice, tasks, sales, workers, view_engine):
+    task = f"/api/v1{tasks}/{view_engine.add_task(groups=[sales.name])}"
+    program = bearer(alice, "clusters:read", "tasks:work", "tasks:manage")
+    assert program.post(f"{task}/comments", {"text": "Reassigned"}, format="json").status_code < 300
+
+    (comment,) = api(workers[0]).get(f"{task}/form").json()["comments"]
+
+    assert re.fullmatch(r"credential.* \(credential\)", comment["author"])
 
 
 def test_a_column_is_chosen_by_its_label_and_orders_the_next_task(browser, alice, tasks, view_engine):

@@ -109,7 +109,7 @@ def log_deployment(tokens: Tokens, author: Author | None, deployed: Sequence[Dep
             origin = author.origins.get(item.resource_name, FileOrigin())
             versions.append(NewVersion(kind, model_id, item.model.key, previous_key, origin))
     if versions:
-        subject = shorten(", ".join(sorted(it.model_id for it in versions)), _MAX_NAME_LENGTH)
+        subject = shorten(", ".join(sorted({it.model_id for it in versions})), _MAX_NAME_LENGTH)
         before = _describe_versions(tokens.state, (it.previous_key for it in versions))
         after = _describe_versions(tokens.state, (it.key for it in versions))
         _log(tokens, author, ChangeKind.DEPLOYMENT, subject, before, after, versions=tuple(versions))

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from flowplane_engine.core.records.changes import Change, ChangeKind
 from flowplane_engine.core.tables.change_log import ChangeFilter, ChangePage, find_change, select_changes
 from flowplane_engine.protocol.messages import MODELS_FOLDER, Section
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import OutboundSetting, make_etag
 from flowplane_engine.protocol.routes.declaration import FIRST_CHANGE_LOG, Router, Spread
@@ -17,7 +19,8 @@ from flowplane_engine.view.change_log.fields import SECTIONS, split_setting
 from flowplane_engine.view.change_log.log import ChangeLog, erase_own, fetch_from_engine, read_own, read_setting
 from flowplane_engine.view.change_log.undo import Current, list_differences, plan_undo
 from flowplane_engine.view.node_client import commands
-from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found
+from flowplane_engine.view.queries.cell_functions import CellRoute
+from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, ViewRequest, not_found
 
 if TYPE_CHECKING:
     from flowplane_engine.view.settings.store import SettingsStore
@@ -75,6 +78,11 @@ async def get_change(request: _Request) -> schemas.LoggedChangeDetail:
         request.require(Scope.READ_VARIABLES)
     later = [it for it in related.changes if it.id > change.id]
     current = _read_current(request.view, change) if change.kind in _SECTION_OF else Current(related.current)
+    if change.versions and not change.before:
+        # The entry stays readable while a cell is down. The deletion itself checks the instances again.
+        with suppress(Refused):
+            counts = await _count_running.run_in_all(request, [it.key for it in change.versions])
+            current = current._replace(running_count=sum(counts.values()))
     return {
         **_describe(change),
         "later_changes": [_describe_briefly(it) for it in later[:_LATER_CHANGES]],
@@ -107,6 +115,12 @@ async def _find(request: _Request) -> tuple[Change, ChangePage]:
     if change := find_change(related.changes, request.key):
         return change, related
     raise not_found("The change log has no such entry. Newer entries or a restore may have removed it.")
+
+
+@CellRoute(route, "/running-instance-counts", may_lag=True)
+def _count_running(request: ViewRequest, definition_keys: list[int]) -> int:
+    query = "SELECT count(*) FROM instances WHERE definition = ? AND state = 'active'"
+    return sum(request.database.execute(query, (key,)).fetchone()[0] for key in definition_keys)
 
 
 def _read_current(view: _View, change: Change) -> Current:

@@ -27,7 +27,7 @@ _NOT_KEPT: Final = "The change log keeps no secrets or URLs. Edit the setting, a
 _NO_FILE: Final = "The cluster no longer has the earlier file. Upload your own copy of it."
 _EFFECTS: Final[dict[str, str]] = {
     "deploy_models": "The earlier files become new versions. Running instances keep theirs until you migrate them.",
-    "delete_resource": "These first versions are deleted with their files. None may have running instances.",
+    "delete_resource": "These first versions are deleted with their files.",
     "store_cluster_variable": "Running instances read the restored value from their next expression on.",
     "delete_cluster_variable": "The variable is deleted. Running instances may take another path, or get an incident.",
     "delete_job_limit": "Workers can take all waiting jobs at once.",
@@ -49,6 +49,8 @@ class Current(NamedTuple):
     fields: Fields | None
     etag: str | None = None
     has_secrets: bool = False
+    # The instances of the versions that a first deployment has added.
+    running_count: int = 0
 
 
 class _Impossible(Exception):
@@ -109,7 +111,7 @@ def _find_wanted(change: Change, current: Fields | None) -> Fields | None:
 
 def _plan_steps(change: Change, current: Current, wanted: Fields | None) -> list[UndoStep]:
     if change.kind == ChangeKind.DEPLOYMENT:
-        return _plan_deployment(change, current.fields or {})
+        return _plan_deployment(change, current.fields or {}, current.running_count)
     if change.kind == ChangeKind.CLUSTER_VARIABLE:
         return [_plan_variable(change.subject, current.fields, wanted)]
     if wanted is None:
@@ -122,12 +124,17 @@ def _plan_steps(change: Change, current: Current, wanted: Fields | None) -> list
     return [step]
 
 
-def _plan_deployment(change: Change, current: Fields) -> list[UndoStep]:
+def _plan_deployment(change: Change, current: Fields, running_count: int) -> list[UndoStep]:
     if change.before:
         return [_make_step("deploy_models")]
     if not current.items() <= (change.after or {}).items():
         raise _Impossible(
             "These were the first versions, and later ones have replaced them. Delete versions one by one."
+        )
+    if running_count:
+        raise _Impossible(
+            f"An undo would delete these first versions, but they have {count_of(running_count, 'running instance')}. "
+            "Wait until no instance runs, or cancel them."
         )
     # Processes go first, because their running instances may refuse the deletion, and need the rest.
     versions = sorted(change.versions, key=lambda it: it.kind != "process")

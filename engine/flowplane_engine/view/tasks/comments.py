@@ -47,7 +47,7 @@ class Authored(TypedDict):
     """Who has written something, and when."""
 
     actor_id: str | None
-    author: NotRequired[Annotated[str, about("Flowplane's API adds a member's present address to a task's form.")]]
+    author: NotRequired[Annotated[str, about("In a task's form: a member's address, or a credential's name.")]]
     is_mine: bool
     written_at: datetime
 

@@ -1,6 +1,6 @@
 """What the history shows of suspended instances, paused job types and waiting retries."""
 
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from tests.languages.bpmn import build as b
@@ -101,3 +101,20 @@ def test_an_action_is_refused_if_it_is_incomplete_or_a_node_lacks_it(action, com
     response = scenario.request("repairs", method="POST", body={"action": action, "instances": [scenario.start()]})
 
     assert words in response.detail
+
+
+@pytest.mark.parametrize(("hours", "warnings"), [(1, []), (-47, ["The new time has passed for 1 timer"])])
+def test_the_preview_of_a_move_has_both_times_and_warns_of_timers_that_would_fire(hours, warnings):
+    scenario = ViewScenario(b.process(b.start(), b.catch("late", b.timer("P2D"))))
+    scenario.view.follower.progress.common_format = 7
+    first_due = datetime.fromtimestamp(scenario.now / 1000, UTC) + timedelta(days=2)
+    first = scenario.start()
+    scenario.wait(7200)
+    action = {"type": "move_timer", "by_ms": hours * 3_600_000}
+    body = {"action": action, "instances": [first, scenario.start()], "dry_run": True}
+
+    preview = scenario.ask("repairs", method="POST", body=body)
+
+    times = [datetime.fromisoformat(it[name]) for it in preview["timers"] for name in ("due_at", "new_due_at")]
+    assert times == [first_due + timedelta(hours=it) for it in (0, hours, 2, 2 + hours)]
+    assert [it.partition(".")[0] for it in preview["warnings"]] == warnings

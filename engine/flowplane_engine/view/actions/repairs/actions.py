@@ -30,7 +30,7 @@ _WaitKey: TypeAlias = Annotated[
     Key | None, about("For `retry_now` and `move_timer`: only the job or timer with this key.", since="1.9.0")
 ]
 _WAITS = """
-SELECT w.key FROM elements e CROSS JOIN waits w ON w.owner = e.key CROSS JOIN steps s ON s.id = w.step
+FROM elements e CROSS JOIN waits w ON w.owner = e.key CROSS JOIN steps s ON s.id = w.step
     LEFT JOIN step_details d ON d.id = w.step LEFT JOIN steps event ON event.id = d.event_step
 WHERE e.instance = ? AND +e.ended_at IS NULL AND ? IN ('', s.element_id, event.element_id) AND coalesce(w.key = ?, 1)"""
 _AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
@@ -384,7 +384,7 @@ class RetryNow(TimingAction, tag="retry_now", kw_only=True):
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        query = f"{_WAITS} AND +w.state = 'retrying' AND ? IN ('', w.name)"
+        query = f"SELECT w.key {_WAITS} AND +w.state = 'retrying' AND ? IN ('', w.name)"
         keys = [key for (key,) in database.execute(query, (instance, self.element, self.wait_key, self.job_type))]
         if not keys:
             raise NothingToDo("It has no such job that waits for its next attempt.")
@@ -405,10 +405,14 @@ class MoveTimer(TimingAction, tag="move_timer", kw_only=True):
     # See `TimerMove`.
     change_id: Annotated[str, about(internal=True)] = ""
 
+    def find_timers(self, database: sqlite3.Connection, instance: int) -> dict[int, int]:
+        """Return the present due time of each of an instance's timers that this moves, by its key."""
+        query = f"SELECT w.key, w.due {_WAITS} AND +w.kind = 'timer' AND +w.due"
+        return dict(database.execute(query, (instance, self.element, self.wait_key)))
+
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        query = f"{_WAITS} AND +w.kind = 'timer' AND +w.due"
-        keys = [key for (key,) in database.execute(query, (instance, self.element, self.wait_key))]
+        keys = list(self.find_timers(database, instance))
         if not keys:
             raise NothingToDo("It waits for no such timer.")
         due = None if self.due_at is None else to_ms(self.due_at)

@@ -8,11 +8,12 @@ import msgspec
 
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
-from flowplane_engine.view.actions.repairs.actions import Migrate, Retry, VariableAction
+from flowplane_engine.view.actions.repairs.actions import Migrate, MoveTimer, Retry, VariableAction
 from flowplane_engine.view.actions.repairs.migration_previews import find_sources, preview_migration
 from flowplane_engine.view.actions.repairs.retry_previews import count_unserved_jobs, list_missing_workers
-from flowplane_engine.view.actions.repairs.schemas import DryRun, InstanceChange, NewRepair, Sample
+from flowplane_engine.view.actions.repairs.schemas import DryRun, InstanceChange, MovedTimer, NewRepair, Sample
 from flowplane_engine.view.actions.repairs.selection import narrow_action, read_repair
+from flowplane_engine.view.actions.repairs.timer_previews import count_due_timers, preview_timers
 from flowplane_engine.view.actions.repairs.variable_previews import MAX_PREVIEWED, preview_changes
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries.business_keys import show_identity
@@ -57,6 +58,8 @@ class _DryRunPart(msgspec.Struct):
     unserved_jobs: dict[str, int] = {}
     sources: dict[int, int] = {}
     times: dict[int, int] = {}
+    timers: dict[int, MovedTimer] = {}
+    due_timer_count: int = 0
 
 
 async def preview_repair(request: ViewRequest, previews: Previews, body: NewRepair, instances: list[int]) -> DryRun:
@@ -72,6 +75,11 @@ async def preview_repair(request: ViewRequest, previews: Previews, body: NewRepa
     warnings: list[str] = []
     for place, condition in enumerate(conditions):
         warnings += _warn(condition, [part.effects[place] for part in parts])
+    if due_count := sum(part.due_timer_count for part in parts):
+        warnings.append(
+            f"The new time has passed for {count_of(due_count, 'timer')}. "
+            "Such a timer fires at once, or as soon as its instance or process is resumed."
+        )
     versions = {key: it["version"] for part in parts for key, it in (part.changes or {}).items() if it["version"]}
     times = {partition: time for part in parts for partition, time in part.times.items()}
     preview: DryRun = {
@@ -85,6 +93,8 @@ async def preview_repair(request: ViewRequest, previews: Previews, body: NewRepa
         preview["changes"] = [of_cell[key] for key in first for of_cell in changes if key in of_cell]
     if isinstance(body.action, Retry) and request.may(Scope.READ):
         preview["missing_workers"] = list_missing_workers([part.unserved_jobs for part in parts])
+    if isinstance(body.action, MoveTimer):
+        preview["timers"] = [part.timers[key] for key in first for part in parts if key in part.timers]
     if isinstance(body.action, Migrate) and request.may(Scope.READ):
         sources = {key: source for part in parts for key, source in part.sources.items()}
         in_order = {key: sources[key] for key in instances if key in sources}
@@ -107,6 +117,9 @@ async def _read_part(request: ViewRequest, instances: _Previewed) -> _DryRunPart
         part.changes = await preview_changes(request, action, instances.first, set(instances.own))
     if isinstance(action, Retry):
         part.unserved_jobs = count_unserved_jobs(request, action, instances.own)
+    if isinstance(action, MoveTimer):
+        part.timers = preview_timers(request, action, part.samples)
+        part.due_timer_count = await count_due_timers(request, action, instances.own)
     if isinstance(action, Migrate):
         part.sources = find_sources(request, action, instances.own)
     return part

@@ -154,6 +154,14 @@ class MissingWorker(TypedDict):
     job_count: int
 
 
+class MovedTimer(TypedDict):
+    """A timer's due time before and after a move."""
+
+    instance_key: str
+    due_at: datetime
+    new_due_at: Annotated[datetime, about("If this has passed, the timer is due at once.")]
+
+
 class DryRun(TypedDict):
     """What a repair would do."""
 
@@ -163,6 +171,7 @@ class DryRun(TypedDict):
     warnings: NotRequired[list[str]]
     samples: list[Sample]
     missing_workers: NotRequired[Annotated[list[MissingWorker], about("For `retry`, since the engine 1.8.0.")]]
+    timers: NotRequired[Annotated[list[MovedTimer], about("For `move_timer`: the earliest timer of each sample.")]]
     migration: NotRequired[Annotated[BatchMigrationPreview, about("For `migrate`, since the engine 1.8.0.")]]
     changes: NotRequired[
         Annotated[

@@ -1,0 +1,33 @@
+"""Puts the fields and values of the change log, which are those of the API, into words."""
+
+from __future__ import annotations
+
+from typing import Any
+
+_WORDS = {
+    "ms": "(ms)",
+    "kafka": "Kafka",
+    "oauth": "OAuth",
+    "sha256": "SHA-256",
+    **{it: it.upper() for it in ("aws", "id", "sasl", "tls", "ttl")},
+}
+_VALUES = {"true": "yes", "false": "no", "null": "not set"}
+
+
+def word_differences(differences: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return each difference with its `name`, `before` and `after` for people."""
+    worded = []
+    for difference in differences:
+        # A cluster variable's value is the user's own JSON.
+        words = {} if difference["name"] == "value" else _VALUES
+        values = {side: words.get(difference[side], difference[side]) for side in ("before", "after")}
+        worded.append({"name": _name_field(difference["name"]), **values})
+    return worded
+
+
+def _name_field(path: str) -> str:
+    # A deployment's fields are words already, and end with a model's id.
+    if " " in path:
+        return path
+    text = " ".join(_WORDS.get(word, word) for part in path.split(".") for word in part.removeprefix("is_").split("_"))
+    return text[:1].upper() + text[1:]
