@@ -57,6 +57,8 @@ class MessageReader(Reader):
     """Stores a page's offsets after the engine has its messages. Their ids make a repetition harmless."""
 
     PAGE_RECORDS = 100
+    # Whether the engine may have got some of the present page's messages from an earlier attempt.
+    _may_repeat = False
 
     async def _take(self, page: Page) -> None:
         outcomes: list[bool] = []
@@ -87,6 +89,8 @@ class MessageReader(Reader):
             # The reader tells failures apart by their kind, and logs where one came from.
             raise failures.exceptions[0] from None
         with self.position.advancing(page.offsets) as tally:
+            if self._may_repeat and any(outcomes) and self._is_overdue():
+                self._report_repetition()
             tally.publishing = subtract(tally.publishing, ranges)
             tally.taken_count += outcomes.count(True)
             tally.repeated_count += outcomes.count(False)
@@ -96,24 +100,32 @@ class MessageReader(Reader):
 
     def _note_publishing(self, ranges: list[Range]) -> None:
         """Store which records are on their way, and report an interrupted page that the engine has forgotten."""
-        assert self.source.message is not None
-        time_to_live_ms = self.source.message.time_to_live_seconds * SECOND
         with self.position.advancing({}) as tally:
             # A person may have made the source pass those records, or removed their topic.
             tally.publishing = [
                 it for it in tally.publishing if self.position.offsets.get(it.partition, it.end) < it.end
             ]
-            if tally.publishing and self._now - tally.publishing_since >= time_to_live_ms:
-                places = "; ".join(
-                    f"offsets {it.start} to {it.end - 1} in partition {it.partition.number} of {it.partition.topic}"
-                    for it in tally.publishing
-                )
-                explanation = f"It was interrupted for longer than their time to live, at these records: {places}."
-                tally.repetition = Loss(self._now, "A Kafka source may have published messages twice", explanation)
+            if tally.publishing and self._is_overdue():
+                self._report_repetition()
                 tally.publishing = []
+            self._may_repeat = bool(tally.publishing)
             if not tally.publishing:
                 tally.publishing_since = self._now
             tally.publishing = [*subtract(tally.publishing, ranges), *ranges]
+
+    def _is_overdue(self) -> bool:
+        """Return whether the engine may have forgotten the first messages of the records that are on their way."""
+        assert self.source.message is not None
+        return self._now - self.position.tally.publishing_since >= self.source.message.time_to_live_seconds * SECOND
+
+    def _report_repetition(self) -> None:
+        tally = self.position.tally
+        places = "; ".join(
+            f"offsets {it.start} to {it.end - 1} in partition {it.partition.number} of {it.partition.topic}"
+            for it in tally.publishing
+        )
+        explanation = f"It was interrupted for longer than their time to live, at these records: {places}."
+        tally.repetition = Loss(self._now, "A Kafka source may have published messages twice", explanation)
 
     async def _publish(self, command: Command) -> bool:
         """Wait until the engine has a message, and return whether it is new there. Raises `Unusable`."""
@@ -123,6 +135,8 @@ class MessageReader(Reader):
                 return False
             if reply.status in _REJECTED or reply.detail.endswith(FULL_SUSPENSION):
                 raise Unusable(f"The engine rejects the message. {reply.detail}")
+            # A full engine has certainly not taken the message. After any other failure, only the reply may be lost.
+            self._may_repeat |= reply.title != "RESOURCE_EXHAUSTED"
             self._note_failure(f"The engine takes no message now. {reply.detail}")
             await asyncio.sleep(next(seconds))
         return True

@@ -26,6 +26,19 @@ from flowplane_engine.view.sources.kinds import MessageReader
 publish = MessageReader._publish
 MessageReader._publish = lambda *arguments: asyncio.gather(publish(*arguments), asyncio.Event().wait())
 """
+FAILING_SLOWLY_ONCE = """
+from flowplane_engine.view.node_client.client import NodeClient, Reply
+send = NodeClient.send
+async def fail(node, command):
+    if "publication" not in command.path:
+        return await send(node, command)
+    NodeClient.send = send
+    if "TITLE" == "UNAVAILABLE":
+        await send(node, command)
+    await asyncio.sleep(1.5)
+    return Reply(503, b'{"title": "TITLE", "detail": ""}')
+NodeClient.send = fail
+"""
 COUNTED = process(start("start", message("count")), service_task("counted"), end(), process_id="counting")
 
 
@@ -217,3 +230,17 @@ def test_a_page_that_is_repeated_after_its_time_to_live_is_reported(tmp_path, ka
 
         warnings = client.wait_for(source, state="current", taken_count=1 + is_repeated)["warnings"]
         assert (f"offsets 0 to 1 in partition 0 of {topic}" in str(warnings)) is is_repeated
+
+
+@pytest.mark.parametrize(("title", "is_repeated"), [("UNAVAILABLE", True), ("RESOURCE_EXHAUSTED", False)])
+def test_a_retry_after_the_time_to_live_is_reported_if_a_reply_was_lost(tmp_path, kafka, title, is_repeated):
+    kafka.send(topic := kafka.create_topic(), b"{}")
+    program = with_view(FAILING_SLOWLY_ONCE.replace("TITLE", title))
+    with NodeProcess(tmp_path / "data", *OPTIONS, program=program) as node, SourceClient(node, kafka) as client:
+        client.deploy(COUNTED)
+
+        source = client.add(topic, message={"name": "count", "time_to_live_seconds": 1}, start="earliest")
+
+        warnings = client.wait_for(source, state="current", taken_count=1)["warnings"]
+        assert (f"offsets 0 to 0 in partition 0 of {topic}" in str(warnings)) is is_repeated
+        assert node.instances_started() == 1 + is_repeated
