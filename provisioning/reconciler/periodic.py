@@ -306,7 +306,6 @@ def take_inventories() -> None:
             continue
         with _error_boundary(region, "could not record the inventory of region %s"):
             found = orphans.add_stored(region, *response)
-            stale_database.follow_manifests(region, found)
             # A region that is being rebuilt may respond before all of its state is back.
             if region.maintenance_since is None:
                 missing = orphans.record_missing(region, found)
@@ -314,6 +313,7 @@ def take_inventories() -> None:
                     logger.error("%s clusters are missing from region %s", missing, region.slug)
             if new_orphans := orphans.record_found(region, found):
                 logger.warning("found %s new orphans in region %s", new_orphans, region.slug)
+            stale_database.follow_manifests(region, found)
 
 
 def _take_inventory(backend: ClusterBackend) -> tuple[list[FoundCluster], set[UUID] | None]:

@@ -20,7 +20,19 @@ from provisioning.domain.layouts import backup_numbers
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import Unmanaged
-from provisioning.models import IS_MANAGED, Backup, Channel, Cluster, Move, Orphan, Region, Release, SelfTest, Size
+from provisioning.models import (
+    IS_MANAGED,
+    Backup,
+    Channel,
+    Cluster,
+    Installation,
+    Move,
+    Orphan,
+    Region,
+    Release,
+    SelfTest,
+    Size,
+)
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor
@@ -334,8 +346,8 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
         tenancy.set_audience_suspended(row.audience_id, is_suspended=bool(row.suspension_reason))
         row.cleanup_due_at = Now() if row.archive_days else None
         row.save(force_insert=True)
-    if row.data_source is not None and row.data_source._state.adding:
-        row.data_source.save(force_insert=True)
+    if row.data_source is not None:
+        _save_source(row.data_source)
     entry.state, entry.ended_at, entry.due_at = OrphanState.ADOPTED.value, Now(), None
     entry.organization_id = row.organization_id
     entry.save(update_fields=["state", "ended_at", "due_at", "organization_id"])
@@ -362,8 +374,7 @@ def follow_manifest(row: Cluster, manifest: Mapping[str, Any]) -> None:
     if timeline <= row.timeline or row.operations.filter(changes__data_epoch__1=timeline).exists():
         return
     source = _source_backup(manifest, row)
-    if source._state.adding:
-        source.save(force_insert=True)
+    _save_source(source)
     Cluster.objects.filter(pk=row.pk).update(
         timeline=timeline,
         data_source=source,
@@ -477,7 +488,7 @@ def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
     If the backup's row was lost too, return an unsaved replacement marked as failed, because it may be incomplete.
 
     Raises:
-        Conflict: the manifest names no backup, or the backup belongs to an unknown cluster.
+        Conflict: the manifest names no backup, or the backup belongs to a cluster that may still be adopted.
     """
     try:
         source_id, number = str(manifest.get("data_source", "")).split("/")
@@ -494,21 +505,63 @@ def _source_backup(manifest: Mapping[str, Any], row: Cluster) -> Backup:
     clusters = Cluster.objects.for_organization(row.organization_id)
     cluster = row if cluster_id == row.pk else clusters.filter(pk=cluster_id).first()
     if cluster is None:
-        raise Conflict(
-            f"The data was restored from a backup of the unknown cluster {cluster_id}. Adopt that cluster first. The "
-            "engine is not affected."
-        )
+        cluster = _build_placeholder(cluster_id, row)
+    # Whatever a placeholder has left in the store must stay in the orphan list.
+    is_placeholder = cluster.deleted_at is not None and not cluster.was_healthy
     return Backup(
         organization_id=row.organization_id,
         cluster=cluster,
         number=backup_number,
         reason=BackupReason.MANUAL.value,
-        state=BackupState.FAILED.value,
+        state=(BackupState.REMOVED if is_placeholder else BackupState.FAILED).value,
         release=row.release,
         **backup_numbers(row.size, row.partitions),
         finished_at=Now(),
         error_message="The record of this backup was lost, so the backup may be incomplete.",
     )
+
+
+def _build_placeholder(cluster_id: UUID, reader: Cluster) -> Cluster:
+    """Return an unsaved, deleted row for a cluster that is gone, and whose backup `reader` was restored from.
+
+    Raises:
+        Conflict: the cluster may still exist. This row would prevent its adoption.
+    """
+    origin = f"The data was restored from a backup of the unknown cluster {cluster_id}."
+    if Cluster.objects.filter(pk=cluster_id).exists():
+        raise Conflict(f"{origin} That id belongs to another organization. The engine is not affected.")
+    entries = Orphan.objects.filter(kind=OrphanKind.CLUSTER, cluster_id=cluster_id, state=OrphanState.FOUND)
+    if any(set(entry.found) - {IN_STORE} for entry in entries):
+        raise Conflict(f"{origin} Adopt that cluster first, or delete its orphan. The engine is not affected.")
+    report = Installation.objects.values_list("report", flat=True).first() or {}
+    unread = [slug for slug, obstacles in report.get("unknown_data", {}).items() if obstacles is None]
+    is_uncertain = Q(pk__in=unread) | Q(maintenance_since__isnull=False) | Q(unreachable_since__isnull=False)
+    if region := Region.objects.filter(is_uncertain, lost_since=None).first():
+        raise Conflict(
+            f"{origin} It may be in the region “{region.pk}”. Wait until that region responds and is out of "
+            "maintenance, or declare it lost. The engine is not affected."
+        )
+    copied = ("organization_id", "stage", "region_id", "size_id", "channel_id", "release_id", "partitions")
+    return Cluster(
+        pk=cluster_id,
+        name="Unknown cluster",
+        lifecycle=Lifecycle.DELETED.value,
+        deleted_at=Now(),
+        due_at=None,
+        **{name: getattr(reader, name) for name in copied},
+    )
+
+
+def _save_source(backup: Backup) -> None:
+    """Store what `_source_backup` has built."""
+    if not backup._state.adding:
+        return
+    cluster = backup.cluster
+    if not Cluster.objects.filter(pk=cluster.pk).exists():
+        cluster.audience = tenancy.open_audience(organization_id=cluster.organization_id, audience_id=cluster.pk)
+        tenancy.close_audience(cluster.pk)
+        cluster.save(force_insert=True)
+    backup.save(force_insert=True)
 
 
 def _free_name(organization: Organization, name: str) -> str:

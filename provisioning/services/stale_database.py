@@ -192,20 +192,23 @@ def _compare_secrets(record: Mapping[str, Any]) -> list[dict[str, str]]:
 
 
 def follow_manifests(region: Region, inventory: Iterable[FoundCluster]) -> None:
-    """Give a region's paused clusters the restores and revocations that this database has lost. Usually one query."""
+    """Give a region's paused clusters the restores and revocations that this database has lost."""
     paused = Cluster.objects.live().filter(region=region, pause_reason=PauseReason.STALE_DATABASE)
-    if not paused.exists():
+    unread = Installation.objects.filter(report__contains={"unknown_data": {region.pk: None}})
+    if not paused.exists() and not unread.exists():
         return
     manifests = {it.cluster_id: it.manifest for it in inventory}
     with transaction.atomic():
         installation, _ = Installation.objects.select_for_update().get_or_create(pk=1)
-        obstacles = {}
+        obstacles: dict[str, str] = {}
+        installation.report.setdefault("unknown_data", {})[region.pk] = obstacles
+        # `follow_manifest` reads which regions' orphans are listed by now.
+        installation.save(update_fields=["report"])
         for row in paused.filter(pk__in=manifests).order_by("pk").select_for_update(no_key=True):
             try:
                 orphans.follow_manifest(row, manifests[row.pk])
             except Conflict as error:
                 obstacles[str(row.pk)] = error.message
-        installation.report.setdefault("unknown_data", {})[region.pk] = obstacles
         installation.save(update_fields=["report"])
 
 

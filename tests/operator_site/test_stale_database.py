@@ -5,12 +5,15 @@ from uuid import uuid4
 
 import pytest
 from django.db import transaction
+from django.db.models.functions import Now
 from django.urls import reverse
 
 from provisioning import services
-from provisioning.models import Installation
+from provisioning.models import Installation, Orphan, Region
 from provisioning.reconciler import periodic
+from provisioning.services import orphans
 from tenants import services as tenancy
+from tenants.actor import SYSTEM
 from tenants.admin.display import page_of
 from tenants.models import AuditEvent, Membership
 from tenants.roles import Role
@@ -120,13 +123,73 @@ def test_a_lost_restore_is_recorded_and_the_engine_keeps_its_data(restored, regi
     assert region.calls == []
 
 
-def test_a_cluster_with_the_data_of_an_unknown_one_stays_paused(site, restored, region):
-    region.clusters[restored.pk].manifest["data_source"] = f"{uuid4()}/1"
+@pytest.fixture
+def source(alice, cluster, region):
+    """A cluster that the database has lost, and whose backup was restored into `cluster`."""
+    with lost_changes():
+        source = create_healthy(alice, cluster_request(name="source"))
+        services.restore_backup(actor=alice.actor, cluster_id=cluster.pk, backup_id=create_backup(alice, source).pk)
+        reconcile_until_idle(cluster)
+    region.calls.clear()
+    return source
 
+
+def test_a_cluster_with_the_data_of_an_orphan_stays_paused(site, cluster, source):
+    periodic.take_inventories()
     periodic.take_inventories()
 
-    assert "Adopt that cluster first" in unpause(site, restored).text
-    assert reloaded(restored).pause_reason
+    assert "Adopt that cluster first" in unpause(site, cluster).text
+    assert reloaded(cluster).pause_reason
+
+
+@pytest.mark.parametrize("deleted_by", ["team", "operator"])
+def test_a_cluster_keeps_the_data_of_one_that_is_gone(alice, browser, site, cluster, source, region, deleted_by):
+    if deleted_by == "team":
+        del region.clusters[source.pk]
+    periodic.take_inventories()
+    if deleted_by == "operator":
+        orphans.remove(actor=SYSTEM, orphan_id=Orphan.objects.get(cluster_id=source.pk).pk)
+
+    periodic.take_inventories()
+    reconcile_now(cluster, 3)
+
+    assert not reloaded(cluster).pause_reason
+    assert region.calls == []
+    assert browser(alice).get(f"/clusters/{cluster.pk}").status_code == 200
+    assert site.get(page_of(reloaded(source))).status_code == 200
+
+
+def test_the_backups_of_a_source_that_is_gone_remain_an_orphan(cluster, source, region):
+    del region.clusters[source.pk]
+    periodic.take_inventories()
+    periodic.take_inventories()
+
+    orphans.record_found(cluster.region, orphans.add_stored(cluster.region, [], {source.pk}))
+
+    assert reloaded(source).deleted_at
+    assert orphans.has_unknown_backups(Orphan.objects.get(cluster_id=source.pk))
+
+
+def test_a_source_is_not_given_up_while_a_region_may_have_it(site, cluster, source, region):
+    del region.clusters[source.pk]
+    Region.objects.filter(pk=cluster.region_id).update(maintenance_since=Now())
+
+    periodic.take_inventories()
+    periodic.take_inventories()
+
+    assert "It may be in the region" in unpause(site, cluster).text
+
+
+def test_an_orphan_with_the_data_of_a_cluster_that_is_gone_is_adopted(alice, region):
+    with lost_changes():
+        lost = create_healthy(alice, cluster_request())
+    gone = uuid4()
+    region.clusters[lost.pk].manifest |= {"data_epoch": "1", "data_source": f"{gone}/7"}
+    periodic.take_inventories()
+
+    orphans.adopt(actor=SYSTEM, orphan_id=Orphan.objects.get(cluster_id=lost.pk).pk)
+
+    assert reloaded(lost).data_source.cluster.pk == gone
 
 
 def test_unpausing_a_stopped_cluster_revives_no_tokens(site, alice, cluster, region):

@@ -350,8 +350,7 @@ def test_adoption_recreates_a_lost_source_backup_row(
     [
         ("", "does not name the backup"),
         ("nonsense", "does not name the backup"),
-        pytest.param(f"{uuid4()}/7", "Adopt that cluster first", id="of an unknown cluster"),
-        ("of another organization", "Adopt that cluster first"),
+        ("of another organization", "belongs to another organization"),
     ],
 )
 def test_cluster_with_unknown_data_source_is_not_adopted_and_keeps_running(
