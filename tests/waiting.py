@@ -1,8 +1,11 @@
 """Tests wait for a condition, never for a duration."""
 
+from collections.abc import Callable
+from typing import Any
+
 from embedded.http_client import MIN_PAUSE_SECONDS, wait_for
 
 
-def wait_until(condition, *, seconds=120, min_pause=MIN_PAUSE_SECONDS):
+def wait_until(condition: Callable[[], Any], *, seconds: float = 120, min_pause: float = MIN_PAUSE_SECONDS) -> Any:
     """Return the condition's first true result. The timeout is generous even on a busy machine."""
     return wait_for(lambda: condition() or None, seconds=seconds, what="The awaited state", min_pause=min_pause)

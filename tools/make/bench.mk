@@ -49,7 +49,7 @@ bench-releases: setup-development #: Compare intake, CPU and memory with the las
 bench-workloads: setup-development #: Compare realistic workloads with the last released engine and Camunda 7.24.0 (git history, Java, Maven; 10 minutes; ARGS='--only bursts,realistic')
 	@$(BIN)/python -m tools.bench.workloads $(ARGS)
 
-bench-elastic: setup-development #: Measure a cluster that dozes, sleeps and grows, beside the last released engine (git history; 25 minutes; ARGS='--only wakes')
+bench-elastic: setup-development #: Measure a cluster that dozes, sleeps and grows, beside the last released engine (git history; 25 minutes, and as root 15 more on Kubernetes; ARGS='--only wakes' or '--only kubernetes')
 	@$(BIN)/python -m tools.bench.elastic $(ARGS)
 
 bench-import: setup-development #: Compare imports of 1,000 and 10,000 instances from Camunda 7.24.0 in time and memory (Java, Maven; 20 minutes; ARGS='--rounds 1')

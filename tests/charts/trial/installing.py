@@ -38,7 +38,9 @@ def installed_trial(kubernetes: Kubernetes, helm: str, home: Path, options: str 
     try:
         shell.run(commands.LOAD)
         shell.run(f"{commands.INSTALL.strip()} {options}")
-        with subprocess.Popen(["sh", "-c", commands.FORWARD], env=shell.variables, process_group=0) as forward:
+        with subprocess.Popen(
+            ["sh", "-c", commands.FORWARD], env=shell.variables, stdout=subprocess.DEVNULL, process_group=0
+        ) as forward:
             try:
                 assert eventually(is_console_served)
                 yield shell
