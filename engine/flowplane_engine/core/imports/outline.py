@@ -86,9 +86,11 @@ class Outline:
     def _add_token(self, token_id: str, element: Element, parent: Token | None, executions: list[str]) -> Token:
         token = self.by_id[token_id] = Token(token_id, element, parent)
         if parent is not None:
-            if any(activity.compensation_handler is element for activity in self.process.compensated.values()):
+            is_outside = element.scope is not parent.element
+            # The source shows a subprocess that is being compensated in the scope that has thrown.
+            if any(is_outside or it.compensation_handler is element for it in self.process.compensated.values()):
                 raise CannotMove(f"Its compensation is running at {element.label}. Let that end first.")
-            if element.scope is not parent.element:
+            if is_outside:
                 raise CannotMove(f"{element.label} is active outside its subprocess. Let it end first.")
             parent.children.append(token)
         if past := self._history.get(token_id):
