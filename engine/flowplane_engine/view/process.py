@@ -171,6 +171,8 @@ class ViewProcess:
             await asyncio.wait_for(self._wait_until_erased(view), PATIENCE_SECONDS)
         # An erasure that is merely unfinished has not yet promised that its data is gone.
         self._may_have_erased_data &= view.erasures.may_be_undone
+        if self._may_have_erased_data:
+            view.exports.withheld_since = self._progress.now
         view.repairs.delete_unconfirmed()
         if self._progress.sealed_for:
             return
@@ -188,6 +190,7 @@ class ViewProcess:
     async def _send_after_erasing(self, view: View) -> None:
         """Neither an alert nor an export may pass on what a restore has brought back."""
         await self._wait_until_erased(view)
+        view.exports.withheld_since = 0
         await asyncio.gather(view.alerts.run(), self._begin_exports(view))
 
     async def _begin_exports(self, view: View) -> None:

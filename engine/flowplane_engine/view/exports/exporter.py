@@ -37,6 +37,10 @@ _CLEAN_UP_SECONDS: Final = 900.0
 _UNWATCHED_SECONDS: Final = 10.0
 _CURRENT_MS: Final = 10 * SECOND
 _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
+_WITHHELD: Final = (
+    "The export waits until the history has removed erased data, which a restore may have brought back. "
+    "If this lasts, give the cluster more disk space, or shorten its retention."
+)
 # The members of a position that mean the same in each view.
 _SHARED: Final = ("sent_count", "rejected_count", "failing_since", "error", "error_at", "rejecting_since", "sent_until")
 _HISTORY: Final = "The export continues by itself, but loses what the history deletes before that."
@@ -72,12 +76,16 @@ class Exporter:
         self._reached_at = self._cleaned_at = -math.inf
         self._cleaning: AsyncIterator[None] | None = None
 
-    def describe(self) -> schemas.ExportProgress:
-        """Return the export's progress as JSON."""
+    def describe(self, withheld_since: int = 0) -> schemas.ExportProgress:
+        """Return the export's progress as JSON. See `Exports` for `withheld_since`."""
         position = self._position
         lag_ms = self._measure_lag()
+        state = self._find_state(lag_ms)
+        if withheld_since and state is not ExportState.PAUSED:
+            state = ExportState.WAITING
+            position = replace(position, error=_WITHHELD, error_at=withheld_since)
         return {
-            "state": self._find_state(lag_ms),
+            "state": state,
             "lag_ms": lag_ms,
             "pending_count": self.journal.count_pending(position),
             "sent_count": position.sent_count,

@@ -41,12 +41,14 @@ class Exports:
 
     Attributes:
         exporters: by the ids of their exports, the oldest first.
+        withheld_since: since when all of them wait for the erasures that a restore has undone, or 0.
     """
 
     def __init__(
         self, database: sqlite3.Connection, follower: Follower, settings: ViewSettings, store: SettingsStore
     ) -> None:
         self.exporters: dict[str, Exporter] = {}
+        self.withheld_since = 0
         self._view = Dependencies(database, follower, settings, self._find_business_key)
         self._store = store
         self._is_sending = False

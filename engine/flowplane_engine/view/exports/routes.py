@@ -36,7 +36,7 @@ _Request: TypeAlias = FeatureRequest[_View]
 route = Router[_Request](Since("1.5.0", "has no exports"), spread=Spread.FIRST_CELL)
 
 
-def _describe(exporter: Exporter) -> schemas.Export:
+def _describe(request: _Request, exporter: Exporter) -> schemas.Export:
     export = exporter.export
     described = {
         "id": export.id,
@@ -48,7 +48,7 @@ def _describe(exporter: Exporter) -> schemas.Export:
         "is_paused": export.is_paused,
         "etag": export.etag,
         "changed_by": export.changed_by,
-        **exporter.describe(),
+        **exporter.describe(request.view.exports.withheld_since),
     }
     return cast("schemas.Export", described)
 
@@ -68,7 +68,7 @@ def _merge_export(request: _Request, parts: list[Json]) -> Json:
 @route("GET", "exports", merge=_merge_lists)
 def list_exports(request: _Request) -> schemas.Exports:
     """List exports with their state and lag."""
-    items = [_describe(exporter) for exporter in request.view.exports.exporters.values()]
+    items = [_describe(request, exporter) for exporter in request.view.exports.exporters.values()]
     return {"items": items, "total": len(items)}
 
 
@@ -120,7 +120,7 @@ def create_export(request: _Request) -> schemas.CreatedExport:
     _refuse_repeat(request, export)
     with writing("exports"):
         exports.add(export.revise(changed_by=request.actor_id))
-    created: dict[str, Any] = {**_describe(exports.exporters[export.id]), **export.reveal()}
+    created: dict[str, Any] = {**_describe(request, exports.exporters[export.id]), **export.reveal()}
     if warnings := warn_of_host(created["destination"].get("origin", ""), request.view.settings.networks):
         created["warnings"] = warnings
     return cast("schemas.CreatedExport", created)
@@ -129,7 +129,7 @@ def create_export(request: _Request) -> schemas.CreatedExport:
 @route("GET", "exports/{export_id}", since=FIRST_CHANGES, part=list_exports, merge=_merge_export)
 def get_export(request: _Request) -> schemas.Export:
     """Read an export."""
-    return _describe(_find_exporter(request))
+    return _describe(request, _find_exporter(request))
 
 
 @route(
@@ -162,7 +162,7 @@ def change_export(request: _Request) -> schemas.SavedExport:
     if given or is_paused != earlier.is_paused:
         with writing("exports"):
             request.view.exports.change(export.revise(is_paused=is_paused, changed_by=request.actor_id))
-    return cast("schemas.SavedExport", _describe(_find_exporter(request)))
+    return cast("schemas.SavedExport", _describe(request, _find_exporter(request)))
 
 
 @route(
@@ -183,7 +183,7 @@ def rotate_export_secret(request: _Request) -> schemas.CreatedExport:
         export = _find_for_change(request).rotate_secret()
     with writing("exports"):
         request.view.exports.change(export.revise(changed_by=request.actor_id))
-    return cast("schemas.CreatedExport", {**_describe(_find_exporter(request)), **export.reveal()})
+    return cast("schemas.CreatedExport", {**_describe(request, _find_exporter(request)), **export.reveal()})
 
 
 @route("DELETE", "exports/{export_id}", checks_etag=True, changes_all_cells=True)

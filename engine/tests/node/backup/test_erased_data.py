@@ -190,12 +190,15 @@ def test_a_history_that_is_slow_to_erase_again_shows_nothing_but_takes_its_cures
         wait_until(lambda: client.request("PATCH", "retention", json={"completed_days": 1}).is_success)
         export = {"kind": "events", "destination": {"url": receiver.url("/export")}}
         result_of(client.request("POST", "exports", json=export))
+        (waiting,) = result_of(client.request("GET", "exports"))["items"]
+        assert (waiting["state"], "removed erased data" in waiting["error"]) == ("waiting", True)
         assert "removed erased data" in client.request("GET", "instances").text
         assert client.http.post("process-instances/search", json={}).status_code == 503
         assert client.http.get("documents/kept").status_code == 503
         later = client.start()
         (tmp_path / "may-erase").touch()
         wait_until(lambda: list_exported(receiver))
+        assert client.ask("exports")["items"][0]["error"] is None
         assert client.keys() == [later, other]
         assert not any(b"canary" in request.body for request in receiver.requests)
 

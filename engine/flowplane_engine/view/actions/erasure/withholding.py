@@ -14,7 +14,8 @@ _OPEN_PATHS: Final = frozenset(
 _OPEN_CELL_ROUTES: Final = ("POST /cleanings", "POST /shared-settings")
 _WITHHELD: Final = (
     "The history shows nothing until it has removed erased data, which a restore may have brought back. "
-    "Other instances go on. If this lasts, give the cluster more disk space, or shorten its retention."
+    "Exports and alerts wait too. Other instances go on. "
+    "If this lasts, give the cluster more disk space, or shorten its retention."
 )
 
 
