@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -122,7 +123,9 @@ def _serving_source(machine: Machine) -> Iterator[_Source]:
         argv, cwd=CHECKOUT / "engine", stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     ) as it:
         assert it.stdout is not None
-        yield _Source(*it.stdout.readline().split())
+        # On the first run, Maven writes to the same output.
+        matches = (re.search(r"(http://\S+) (postgresql://\S+)", line) for line in it.stdout)
+        yield _Source(*next(filter(None, matches)).groups())
 
 
 def main() -> None:
