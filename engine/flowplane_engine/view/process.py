@@ -20,7 +20,7 @@ from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
-from flowplane_engine.support.channel import Channel
+from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.support.timeouts import timeout_unless
 from flowplane_engine.view.actions.erasure.withholding import withhold
@@ -95,6 +95,7 @@ class ViewProcess:
             self._channel = channel
             tasks = channel.receiving, asyncio.create_task(self._work())
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            asyncio.get_running_loop().set_exception_handler(_report_unless_closed)
             if channel.failure is not None:
                 raise channel.failure
             done.pop().result()
@@ -417,6 +418,12 @@ class ViewProcess:
                 async with view.scans.pausing():
                     await _run_in_steps(end_disk_shortage(view))
             rounds += 1
+
+
+def _report_unless_closed(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
+    """Requests that are open when the node ends fail, and that is no defect."""
+    if not isinstance(context.get("exception"), ChannelClosed):
+        loop.default_exception_handler(context)
 
 
 async def _run_in_steps(steps: Iterator[None]) -> None:
