@@ -21,7 +21,7 @@ NO_INLINES = {"memberships-TOTAL_FORMS": 0, "memberships-INITIAL_FORMS": 0}
 WRITERS = {
     r"\w+/\w+/<path:object_id>/$|.*/hand-over/|tenants/domain/": (),
     "password_change/|tenants/operatortoken/": ROLES,
-    ".*/actions/(resize|upgrade|move|recover|continue)/|provisioning/region/": ("fleet",),
+    ".*/actions/(resize|upgrade|move|recover|continue|continue-without-erasures)/|provisioning/region/": ("fleet",),
     ".*/actions/(reserve-region|end-reservation|confine|lift-confinement)/": ("fleet",),
     ".*/actions/(close|undo-closure)/": ("support",),
     ".*/actions/change-plan/": ("billing",),

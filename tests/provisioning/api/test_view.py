@@ -104,6 +104,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_decision()
     prepare_step(view_engine, "import/commit")
+    assert view_engine.request("GET", "/engine-rest/user").status_code == 501
+    wait_until(lambda: read(client, f"{view}/unsupported-calls")["items"])
     ids |= view_engine.add_draft()
     ids["change_id"] = view_engine.add_change()
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])
@@ -139,13 +141,15 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
             address = f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}"
             if parameter["name"] == "cursor" and path.endswith("/changes"):
                 value = "1"
+            if parameter["name"] == "cursor" and path.endswith("/import/instances"):
+                value = "after_1"
             if parameter["name"] == "subprocess":
                 assert "no such subprocess" in client.get(address, {"subprocess": value}).text
                 continue
             filtered = read(client, address, **{parameter["name"]: value} | needed)
             if parameter["name"].endswith("_after"):
                 assert filtered["items"] == [], path
-            if parameter["name"] == "state":
+            if parameter["name"] == "state" and "items" in kind:
                 assert read(client, address, state=kind["items"]["enum"])["items"], path
     view_engine.delete_sources()
     view_engine.delete_exports()

@@ -99,7 +99,9 @@ class ImportedInstanceQuery(Input, kw_only=True):
 
     state: TreeState | None = None
     limit: Annotated[int, msgspec.Meta(ge=1, le=1000), about("50 by default.")] = 50
-    cursor: Annotated[str, about("`next_cursor` of the previous page.", blank=True)] = ""
+    cursor: Annotated[
+        str, msgspec.Meta(pattern="^(after_.+)?$"), about("`next_cursor` of the previous page.", blank=True)
+    ] = ""
 
 
 class ImportProgress(TypedDict):

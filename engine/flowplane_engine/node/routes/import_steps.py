@@ -70,7 +70,7 @@ class ImportSteps:
 
     async def list_instances(self, query: schemas.ImportedInstanceQuery) -> schemas.ImportedInstancePage:
         """Return a page of all partitions' entries."""
-        command = commands.ListTrees(query.state, query.cursor, query.limit + 1)
+        command = commands.ListTrees(query.state, query.cursor.removeprefix("after_"), query.limit + 1)
         partitions = _list_partitions(await self._read_status())
         parts = await asyncio.gather(*(self._run(command, commands.Entries, it) for it in partitions))
         entries = sorted(entry for part in parts for entry in part)
@@ -78,7 +78,7 @@ class ImportSteps:
             {"id": former_id, "state": entry.state, "instance_key": str(entry.key) if entry.key else None}
             for former_id, entry in entries[: query.limit]
         ]
-        return {"items": items, "next_cursor": items[-1]["id"] if len(entries) > query.limit else None}
+        return {"items": items, "next_cursor": "after_" + items[-1]["id"] if len(entries) > query.limit else None}
 
     async def open(self, body: schemas.NewImport) -> schemas.ImportProgress:
         """Begin the import."""
