@@ -12,6 +12,7 @@ from common.errors import Permanent, Temporary
 from provisioning import executor, planner, policy, services
 from provisioning import selectors as read
 from provisioning.domain.cells import is_majority_of_each_cell
+from provisioning.domain.deadlines import Deadline
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.domain.health import NodeState
 from provisioning.domain.operator_notes import word_error
@@ -42,7 +43,8 @@ def advance(inputs: read.ReconcileInput, change: ReconcileResult, reconcile_id: 
         kind = OperationKind(operation.kind)
         result = _advance_guarded(kind, inputs, change, reconcile_id)
         result = replace(result, due_in_seconds=delays.beside_change(result, inputs.now - operation.created_at))
-        side_results[operation] = deadlines.apply_beside(inputs, kind, operation.deadline, result)
+        deadline = Deadline() if expanding.awaits_timely_upgrade(inputs, result, change) else operation.deadline
+        side_results[operation] = deadlines.apply_beside(inputs, kind, deadline, result)
         if result.error_code == Fenced.code:
             return result
     return replace(change, side_results=side_results)

@@ -24,6 +24,7 @@ from provisioning.services import ReconcileResult, requested_disks
 logger = logging.getLogger(__package__)
 
 _WAITING = Wait(StepKind.EXPAND_DISK)
+_AWAITS_UPGRADE = "The disks have grown. The history gets its share once the nodes are upgraded."
 
 
 def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: ReconcileResult) -> ReconcileResult:
@@ -42,17 +43,20 @@ def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: Reco
     except (NoCapacity, ResizeFailed) as error:
         message = word_error(error.code, error.message)
         return ReconcileResult(observed, _WAITING, error_code=error.code, error_message=message, is_permanent=True)
-    if waits_for := waits_for or observed.management_failure or _explain_upgrade(observed):
+    if waits_for := waits_for or observed.management_failure:
         return ReconcileResult(observed, _WAITING, waits_for=waits_for)
+    if not all(supports(node.release, Feature.DISK_EXPANSION) for node in observed.nodes if node.responds):
+        # The upgrade must start its nodes with this disk, or a local region would take the space back.
+        requested_disks.record_arrival(inputs.row, disk_mib)
+        return ReconcileResult(observed, _WAITING, waits_for=_AWAITS_UPGRADE)
     _raise_history_limits(desired, backend, observed)
     return ReconcileResult(observed, None)
 
 
-def _explain_upgrade(observed: ObservedCluster) -> str:
-    """Beside an upgrade, a node may still run a release whose history cannot take a new limit."""
-    if all(supports(node.release, Feature.DISK_EXPANSION) for node in observed.nodes if node.responds):
-        return ""
-    return "The disks have grown. The history gets its share once the nodes are upgraded."
+def awaits_timely_upgrade(inputs: read.ReconcileInput, result: ReconcileResult, change: ReconcileResult) -> bool:
+    """Return whether an expansion waits only for an upgrade that keeps its own deadlines. That time does not count."""
+    is_upgrading = inputs.situation.operation is OperationKind.UPGRADE and not change.deadline.has_passed(inputs.now)
+    return is_upgrading and result.waits_for == _AWAITS_UPGRADE
 
 
 def sync_nodes(desired: DesiredCluster, backend: ClusterBackend, observed: ObservedCluster) -> None:

@@ -13,7 +13,7 @@ from provisioning.selectors.quota import cluster_quota
 from provisioning.services.cluster import automatic_growth
 from tenants.models import OutgoingMail
 from tests.provisioning.conftest import cluster_request
-from tests.provisioning.simulation import faults
+from tests.provisioning.simulation import engines, faults
 from tests.provisioning.simulation.engines import NodeFault
 from tests.provisioning.simulation.histories import start_cluster
 from tests.provisioning.simulation.judge import Judge
@@ -295,6 +295,28 @@ def test_an_expansion_beside_an_upgrade_waits_for_the_nodes_of_an_earlier_releas
 
     assert expansion.state == "succeeded"
     assert {node.history_limit_mib for node in world.engine.serving_nodes.values()} == {512}
+
+
+@pytest.mark.product
+def test_the_time_of_a_slow_upgrade_does_not_count_against_an_expansion(world, monkeypatch):
+    judge = start_cluster(world, "three", "1.8.0")
+    world.run(600)
+    monkeypatch.setattr(engines, "START_SECONDS", 540)
+    upgrade = judge.send("upgrade")
+
+    expansion = judge.send("expand_disk")
+
+    assert [world.finish(it).state for it in (expansion, upgrade)] == ["succeeded"] * 2
+
+
+def test_an_upgrade_starts_its_nodes_with_the_disk_that_has_grown_beside_it(world):
+    judge = start_cluster(world, "three", "1.8.0")
+    upgrade = judge.send("upgrade")
+    judge.send("expand_disk")
+
+    world.finish(upgrade)
+
+    assert {node.settings.disk_mib for node in world.engine.nodes.values()} == {2048}
 
 
 def test_a_disk_that_a_resize_only_promises_is_no_success(world):
