@@ -38,11 +38,12 @@ from provisioning.backends.kubernetes.objects.kinds import Object, annotations_i
 from provisioning.backends.kubernetes.objects.names import RESERVED
 from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.backends.kubernetes.sleep import find_phase
+from provisioning.backends.kubernetes.sleep import find_phase, lacks_room_to_wake
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.cells import cell_of
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import Feature, supports
+from provisioning.domain.sleep import ObservedSleep
 from provisioning.domain.spec import (
     DesiredCluster,
     Endpoint,
@@ -156,6 +157,8 @@ class Observation:
         reports = {node_id: state.report for node_id, state in self._objects.nodes.items()}
         observed = with_reports(observed, self._desired, reports)
         observed = with_health(observed, self._desired, dict(self._list_reports_for_clients()))
+        if lacks_room_to_wake(self._desired, self._workload):
+            observed = replace(observed, sleep=ObservedSleep(lacks_room=True))
         observed = with_damage(observed, self._desired.size, self._damaged_nodes)
         return with_loss(observed, self._desired, choose_loss(self._desired, reports))
 

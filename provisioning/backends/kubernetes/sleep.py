@@ -46,6 +46,14 @@ def find_phase(desired: DesiredCluster, workload: Workload, now: datetime) -> Sl
     return phase if pod.is_stopping or is_starting else None
 
 
+def lacks_room_to_wake(desired: DesiredCluster, workload: Workload) -> bool:
+    """Return whether a wake's pod finds only full machines. An outdated one is replaced, maybe by one that fits."""
+    pod = workload.live_pods.get(0)
+    if workload.wake_at is None or pod is None:
+        return False
+    return pod.lacks_room and pod.digest == desired.digest and pod.has_data(desired.data)
+
+
 def _is_pod_coming(stateful_set: Object) -> bool:
     """Return whether the controller has yet to see that the pod is missing. Otherwise its creation was refused."""
     status = stateful_set.get("status") or {}

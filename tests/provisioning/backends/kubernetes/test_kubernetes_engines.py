@@ -9,8 +9,10 @@ import pytest
 
 from provisioning.backends.engine.access import encode_revocations
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.kubernetes import reservation
+from provisioning.backends.kubernetes import reservation, sleep
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.left_revocations import REVOCATIONS
+from provisioning.backends.kubernetes.objects.names import WAKE_AT
 from provisioning.domain.spec import DesiredCluster, DesiredData, Lifecycle
 from provisioning.errors import NoCapacity, ReleaseUnavailable
 from tests.kubernetes import Kubernetes, eventually
@@ -60,6 +62,33 @@ def test_a_pod_starts_with_the_revocations_that_were_left_for_it(harness):
         reconcile_fully(harness, desired)
         observed = harness.backend.observe(desired)
         assert (observed.node(0).revoked_below_version, observed.drift) == (9, "")
+
+
+@pytest.fixture(scope="module")
+def pending(harness):
+    """A cluster whose pod fits no machine."""
+    with new_cluster(harness, size=replace(harness.desired().size, memory_mib=2**21)) as desired:
+        with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())
+        await_observed(harness.backend, desired, lambda observed: "no room" in observed.waits_for)
+        yield desired
+
+
+def test_a_pending_pod_gets_the_revocations_that_are_left_for_it(harness, pending):
+    content = encode_revocations([("version-9", 1)])
+    before = harness.pod_uids(pending)
+
+    harness.backend.leave_revocations(pending.cluster_id, content)
+
+    assert harness.namespace(pending).get("pod/engine-0")["metadata"]["annotations"][REVOCATIONS] == content
+    assert harness.pod_uids(pending) == before
+
+
+def test_an_overdue_wake_reports_that_no_room_is_left_for_it(harness, pending, monkeypatch):
+    monkeypatch.setattr(sleep, "MAX_WAKE_SECONDS", -60)
+
+    harness.namespace(pending).kubectl("annotate", "statefulset/engine", f"{WAKE_AT}=1")
+
+    assert eventually(lambda: harness.backend.observe(pending).sleep.lacks_room)
 
 
 def test_a_restart_is_proved_possible_while_the_engine_serves(harness, monkeypatch):

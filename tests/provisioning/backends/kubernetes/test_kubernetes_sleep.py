@@ -8,12 +8,14 @@ import pytest
 
 from provisioning.backends.kubernetes.objects.names import WAKE_AT
 from provisioning.backends.kubernetes.objects.pods import Pod
+from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.sleep import find_phase
 from provisioning.backends.kubernetes.waker.engines import Engines, EngineState
 from provisioning.backends.kubernetes.waker.metrics import find_peak_mib
 from provisioning.backends.kubernetes.waker.waking import count_placeholders
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.spec import DesiredCluster, Lifecycle
+from tests.provisioning.backends import kubernetes_objects as single
 from tests.provisioning.backends.kubernetes_harness import FIRST, SMALL
 
 NOW = datetime.fromtimestamp(1000, UTC)
@@ -81,3 +83,27 @@ def test_only_full_machines_make_a_placeholder_hold_up_new_clusters(reason, lack
     condition = {"type": "PodScheduled", "status": "False", "message": f"0/3 nodes are available: 3 {reason}."}
 
     assert Pod({"status": {"conditions": [condition]}}).lacks_room == lacks_room
+
+
+@pytest.mark.parametrize(
+    ("wake_at", "age_seconds", "reason", "changes", "lacks_room"),
+    [
+        ("2000", 61, "Insufficient memory", {}, True),
+        ("2000", 59, "Insufficient memory", {}, False),
+        ("", 61, "Insufficient memory", {}, False),
+        ("2000", 61, "node(s) had untolerated taint", {}, False),
+        ("2000", 61, "Insufficient memory", {"size": replace(SMALL, memory_mib=256)}, False),
+    ],
+    ids=["overdue", "in time", "no wake", "not full", "resized"],
+)
+def test_an_overdue_wake_on_full_machines_lacks_room(wake_at, age_seconds, reason, changes, lacks_room):
+    condition = {"type": "PodScheduled", "status": "False", "message": reason}
+    pod = Pod(single.pod(age_seconds=age_seconds, phase="Pending", conditions=[condition]))
+    claim = {"metadata": {"name": "data-engine-0"}, "spec": {"resources": {"requests": {"storage": "1Gi"}}}}
+    stateful_set = single.workload()
+    stateful_set["metadata"]["annotations"][WAKE_AT] = wake_at
+    objects = ObservedObjects(single.namespace(), Workload(stateful_set, {0: pod}, (claim,)), now=single.NOW)
+
+    observed = Observation(replace(single.DESIRED, **changes), objects, single.SETTINGS).report()
+
+    assert observed.sleep.lacks_room == lacks_room
