@@ -58,3 +58,25 @@ def test_an_ordinary_compensation_gets_none():
     file = line(trip(), external("a", repeat(False)), compensate(), beside=undo_with("a", external("b")))
 
     assert Camunda7(file).deployed[0].warnings == []
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        CONDITION,
+        tag("messageEventDefinition", messageRef="message"),
+        tag("signalEventDefinition", signalRef="signal"),
+        tag("timerEventDefinition", tag("timeDuration", "P1D")),
+    ],
+    ids=["condition", "message", "signal", "timer"],
+)
+@pytest.mark.parametrize(("settings", "expected"), [([], ["it"]), ([repeat(False)], [])], ids=["single", "loop"])
+def test_a_boundary_event_gets_a_warning_only_where_camunda_7_drops_it(definition, settings, expected):
+    file = line(
+        subprocess("it", settings=settings, beside=handle(CONDITION, "on", "true")),
+        beside=node("boundaryEvent", "late", definition, attachedToRef="it"),
+    )
+
+    warnings = Camunda7(file).deployed[0].warnings
+
+    assert [it.element_id for it in warnings if "still waits for 'late'" in it.message] == expected
