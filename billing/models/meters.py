@@ -75,11 +75,14 @@ class InstanceCount(OwnedByOrganization):
 
 
 class LateCount(OwnedByOrganization):
-    """Instances that were read after their period had been closed. They are billed with the period of `read_at`."""
+    """Usage that was read after its period had been closed. It is billed with the period of `read_at`."""
 
     resource = models.ForeignKey(Resource, on_delete=models.PROTECT, related_name="+", db_index=False)
     hour = models.DateTimeField()
     instances = models.BigIntegerField()
+    # Running time that begins at `hour`, which is then any whole second, and ends within that period.
+    seconds = models.BigIntegerField(default=0, db_default=0)
+    size = models.CharField(max_length=32, blank=True, default="", db_default="")
     read_at = models.DateTimeField(db_default=Now())
 
 

@@ -26,7 +26,7 @@ class OpenAdjustment:
 def rate_late_usage(
     terms: Terms, billed: Sequence[Usage], late: Sequence[Usage], others: Sequence[tuple[Terms, Sequence[Usage]]] = ()
 ) -> Charge:
-    """Return what late instances under these terms would have added to their month, whose other parts are `others`.
+    """Return what one meter's late usage under these terms would have added to its month, which also has `others`.
 
     The difference of two ratings respects tiers, allowances and whatever depends on the total.
     """
@@ -36,14 +36,16 @@ def rate_late_usage(
         by_resource[used.resource_id] += used.quantity
     resources = sorted(by_resource)
     quantities = [by_resource[resource] for resource in resources]
+    meter = late[0].meter
+    name = "Instances" if meter is Meter.INSTANCES else "Running time"
     return Charge(
         ChargeKind.ADJUSTMENT,
         terms,
         amount,
-        Meter.INSTANCES,
+        meter,
         quantity=sum(quantities),
         shares=tuple(map(ResourceShare, resources, quantities, allocate(amount, quantities))),
-        reason=f"Instances of {Period.at(terms.since).month:%B %Y}, counted late",
+        reason=f"{name} of {Period.at(terms.since).month:%B %Y}, counted late",
     )
 
 

@@ -1,10 +1,10 @@
-"""Finds what a month bills besides its own usage: late instances, and an operator's charges and credits."""
+"""Finds what a month bills besides its own usage: late usage, and an operator's charges and credits."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
 
@@ -51,7 +51,7 @@ def group_adjustments(currencies: Mapping[UUID, str], rows: Iterable[Any]) -> di
 def load_late_charges(
     currencies: Mapping[UUID, str], period: Period, late: Iterable[LateCount]
 ) -> dict[UUID, list[Charge]]:
-    """Return the charges for late instances that were read in this period. No query if there are none."""
+    """Return the charges for late usage that was read in this period. No query if there are none."""
     counts: dict[Period, dict[UUID, list[LateCount]]] = defaultdict(lambda: defaultdict(list))
     for row in late:
         counts[Period.at(row.hour)][row.organization_id].append(row)
@@ -77,9 +77,11 @@ def _rate_counts(
         parts[key].append((terms, billed + billed_late))
     for key, month in parts.items():
         for terms, billed in month:
-            if late := _to_usage(terms, (row for row in counts[key] if _is_new(row, period))):
-                yield key, rate_late_usage(terms, billed, late, [part for part in month if part[0] is not terms])
-                billed.extend(late)
+            new = _to_usage(terms, (row for row in counts[key] if _is_new(row, period)))
+            for meter in Meter:
+                if late := [used for used in new if used.meter is meter]:
+                    yield key, rate_late_usage(terms, billed, late, [part for part in month if part[0] is not terms])
+                    billed.extend(late)
 
 
 def _is_new(count: LateCount, period: Period) -> bool:
@@ -87,5 +89,12 @@ def _is_new(count: LateCount, period: Period) -> bool:
 
 
 def _to_usage(terms: Terms, counts: Iterable[LateCount]) -> list[Usage]:
-    own = (count for count in counts if terms.since <= count.hour < terms.until)
-    return [Usage(count.resource_id, Meter.INSTANCES, "", count.instances) for count in own]
+    usage = []
+    for count in counts:
+        if count.instances and terms.since <= count.hour < terms.until:
+            usage.append(Usage(count.resource_id, Meter.INSTANCES, "", count.instances))
+        until = min(count.hour + timedelta(seconds=count.seconds), terms.until)
+        seconds = int((until - max(count.hour, terms.since)).total_seconds())
+        if seconds > 0:
+            usage.append(Usage(count.resource_id, Meter.RUNNING_TIME, count.size, seconds))
+    return usage

@@ -14,6 +14,9 @@ AFTER = BEFORE.replace(
 FOLLOWING = """
 CREATE FUNCTION provisioning_count_sleep() RETURNS trigger LANGUAGE plpgsql
 SECURITY DEFINER SET search_path = pg_catalog, public, pg_temp SET timezone = 'UTC' AS $$
+DECLARE
+    previous jsonb := NEW.unchecked_sleeps -> -1;
+    began bigint := floor(extract(epoch FROM OLD.asleep_since));
 BEGIN
     IF NEW.lifecycle <> 'running' OR NEW.is_lost THEN
         NEW.asleep_since := NULL;
@@ -33,6 +36,14 @@ BEGIN
         )
         FROM generate_series(date_trunc('month', OLD.asleep_since), statement_timestamp(), '1 month') AS month
         ON CONFLICT (cluster_id, month, size) DO UPDATE SET seconds = slept.seconds + excluded.seconds;
+        -- A rollout begins the sleep anew at each step, which must not lengthen the list.
+        IF previous ->> 'size' = OLD.plan_type_id AND (previous -> 'until')::bigint >= began THEN
+            began := (previous -> 'since')::bigint;
+            NEW.unchecked_sleeps := NEW.unchecked_sleeps - -1;
+        END IF;
+        NEW.unchecked_sleeps := NEW.unchecked_sleeps || jsonb_build_object(
+            'size', OLD.plan_type_id, 'since', began, 'until', floor(extract(epoch FROM statement_timestamp()))
+        );
     END IF;
     RETURN NEW;
 END $$;
@@ -61,6 +72,9 @@ class Migration(migrations.Migration):
             for name in _FLAGS
         ),
         *(migrations.AddField("cluster", name, models.DateTimeField(editable=False, null=True)) for name in _TIMES),
+        migrations.AddField(
+            "cluster", "unchecked_sleeps", models.JSONField(db_default=[], default=list, editable=False)
+        ),
         migrations.CreateModel(
             name="SleptTime",
             fields=[

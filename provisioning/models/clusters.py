@@ -322,6 +322,8 @@ class Cluster(OwnedByOrganization):
     # Its data was the same between these times, and it slept at the second. That stays true after a wake or a loss.
     unchanged_since = models.DateTimeField(null=True, editable=False)
     unchanged_until = models.DateTimeField(null=True, editable=False)
+    # Ended sleeps in which it may have been used unseen. A trigger adds each one's `size`, `since` and `until`.
+    unchecked_sleeps = models.JSONField(default=list, db_default=[], editable=False)
     # What webhooks were told last.
     is_announced_unhealthy = models.BooleanField(default=False, db_default=False, editable=False)
     was_healthy = models.BooleanField(default=False)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass
 from datetime import datetime
+from uuid import UUID
 
 from billing.enums import Meter
 from billing.pricing.periods import Period
@@ -43,3 +44,9 @@ def find_sleep_saving(actor: Actor, period: Period, until: datetime) -> SleepSav
     for usage in slept:
         by_name[names[usage.resource_id]] += usage.quantity
     return SleepSaving(by_name.most_common(), price_further_usage(actor.organization, period, slept, until=until))
+
+
+def list_sleepers(actor: Actor) -> set[UUID]:
+    """Return the clusters that pay for no running time now, because they are unused. One query."""
+    clusters = Cluster.objects.for_organization(actor.organization).within(actor.limits)
+    return set(clusters.exclude(asleep_since=None).values_list("pk", flat=True))

@@ -8,8 +8,7 @@ from typing import Any
 from django.db.models import F
 from django.db.models.functions import Greatest
 
-from billing.pricing.periods import Period
-from billing.services.usage.running_time import backdate_running_time
+from billing.services.usage.running_time import add_running_time
 from flowplane_shared.sleep import SleepPhase
 from provisioning import selectors as read
 from provisioning.domain.spec import ObservedCluster
@@ -30,36 +29,36 @@ def fields_after(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[s
     elif since and inputs.row.is_rolling_out:
         # A restore changes the data without a use, so earlier backups must not pass for backups of this sleep.
         since = inputs.now
-    fields = {"is_asleep": sleep.is_away, "asleep_since": since}
+    fields: dict[str, Any] = {"is_asleep": sleep.is_away, "asleep_since": since}
     if sleep.phase is SleepPhase.ASLEEP and result.action is None:
-        fields |= {"unchanged_since": since, "unchanged_until": inputs.now}
+        fields |= {"unchanged_since": since, "unchanged_until": inputs.now, "unchecked_sleeps": []}
     return fields
 
 
 def find_start_of_use(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> datetime | None:
     """Return when a sleeper's use began, if this observation is the first to see it."""
     row = inputs.row
-    if row.asleep_since is None or observed is None or not observed.sleep.is_used:
+    if not (row.asleep_since or row.unchecked_sleeps) or observed is None or not observed.sleep.is_used:
         return None
     if not 0 < observed.sleep.used_since < inputs.now.timestamp():
         return None
+    used_since = datetime.fromtimestamp(observed.sleep.used_since, UTC)
     # A node whose clock is behind must not bill time in which it was seen asleep.
-    seen_asleep_at = max(row.asleep_since, row.unchanged_until or row.asleep_since)
-    return max(datetime.fromtimestamp(observed.sleep.used_since, UTC), seen_asleep_at)
+    return max(used_since, row.unchanged_until or used_since).replace(microsecond=0)
 
 
 def bill_missed_use(row: Cluster, *, since: datetime) -> None:
-    """Correct the triggers, which have just ended the sleep at the present time. Needs their transaction.
+    """Bill what has passed for sleep since that time. Needs the transaction that has written the observation.
 
     Nothing falls asleep without Flowplane, so the cluster has been awake ever since.
     """
-    added = backdate_running_time(resource_id=row.pk, since=since)
-    if added is None:
-        return
-    since, until = added
-    period = Period.at(since)
-    while period.since < until:
-        seconds = int((min(until, period.until) - max(since, period.since)).total_seconds())
-        slept = SleptTime.objects.filter(cluster=row, month=period.month, size=row.size_id)
-        slept.update(seconds=Greatest(F("seconds") - seconds, 0))
-        period = period.next
+    cluster = Cluster.objects.filter(pk=row.pk)
+    for sleep in cluster.values_list("unchecked_sleeps", flat=True).get():
+        since = max(since, datetime.fromtimestamp(sleep["since"], UTC))
+        until = datetime.fromtimestamp(sleep["until"], UTC)
+        added = add_running_time(resource_id=row.pk, size=sleep["size"], since=since, until=until)
+        for period, seconds in added.items():
+            slept = SleptTime.objects.filter(cluster=row, month=period.month, size=sleep["size"])
+            slept.update(seconds=Greatest(F("seconds") - seconds, 0))
+        since = max(since, until)
+    cluster.update(unchecked_sleeps=[])

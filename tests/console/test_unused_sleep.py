@@ -7,14 +7,18 @@ import pytest
 from billing.enums import Meter
 from billing.models import UsageSpan
 from billing.pricing.periods import Period
+from billing.selectors.statements import compute_statements
 from billing.services.usage.periods import close_period
 from provisioning import services
 from provisioning.models import Cluster, SleptTime
 from provisioning.services.observed_sleep import bill_missed_use
 from tenants.db_time import database_now
+from tenants.roles import Role
 from tests.billing.rows import make_price_book
 from tests.console.pages import page, text_of
+from tests.factories import make_person
 from tests.provisioning.conftest import use_system_role
+from tests.provisioning.rows import make_healthy
 
 NEW = {"name": "new", "stage": "dev", "plan_type": "small", "channel": "stable"}
 
@@ -22,6 +26,14 @@ NEW = {"name": "new", "stage": "dev", "plan_type": "small", "channel": "stable"}
 @pytest.fixture
 def program(bearer, alice):
     return bearer(alice, "clusters:read", "clusters:write")
+
+
+@pytest.fixture
+def sleeper(orders):
+    make_healthy(orders.row)
+    use_system_role()
+    Cluster.objects.update(sleeps_when_unused=True, is_asleep=True, endpoint_grpc="127.0.0.1:1")
+    return orders.row
 
 
 def save_setting(session, cluster, **fields):
@@ -74,6 +86,25 @@ def test_the_console_proposes_sleep_for_development(browser, alice, orders, stag
     assert ("It sleeps when it is unused" in preview) == sleeps
 
 
+def test_a_task_worker_gets_a_link_to_a_sleepers_tasks(browser, acorn, sleeper):
+    session = browser(make_person(acorn, role=Role.TASK_WORKER))
+
+    shown = session.get(page("view_tasks_waiting", sleeper.pk)).text
+
+    assert f'href="{page("view_tasks", sleeper.pk)}">Wake it and show tasks' in shown
+
+
+def test_a_sleepers_node_is_shown_as_asleep(browser, alice, sleeper):
+    assert '<span class="state">Asleep</span>' in browser(alice).get(page("cluster_nodes", sleeper.pk)).text
+
+
+def test_a_sleepers_monthly_price_says_when_it_applies(browser, alice, sleeper):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 100, 1)])
+    Cluster.objects.update(asleep_since=database_now())
+
+    assert "€730.00 a month if awake" in text_of(browser(alice), f"{page('cluster_costs')}?of={sleeper.pk}")
+
+
 def test_the_usage_page_shows_what_sleep_has_saved(browser, alice, orders):
     make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 100, 1)])
     present = Period.at(database_now())
@@ -89,19 +120,25 @@ def test_the_usage_page_shows_what_sleep_has_saved(browser, alice, orders):
     assert "€10.00" in text_of(browser(alice), url)
 
 
-@pytest.mark.parametrize(("is_closed", "billed_hours"), [(False, 4), (True, 0)])
-def test_a_use_that_flowplane_has_missed_is_billed_unless_its_month_is_closed(orders, is_closed, billed_hours):
+@pytest.mark.parametrize(
+    ("is_closed", "in_its_month", "late"), [(False, 400, []), (True, 0, [(Meter.RUNNING_TIME, 4 * 3600, 400)])]
+)
+def test_a_missed_use_is_billed_once_and_changes_no_closed_month(acorn, orders, is_closed, in_its_month, late):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 100, 1)])
     present = Period.at(database_now())
     use_system_role()
     cluster = Cluster.objects.filter(pk=orders.row.pk)
     cluster.update(asleep_since=present.since - timedelta(hours=10), was_healthy=True)
-    spans = UsageSpan.objects.filter(resource=orders.row.pk, meter=Meter.RUNNING_TIME)
-    spans.delete()
+    UsageSpan.objects.filter(resource=orders.row.pk, meter=Meter.RUNNING_TIME).delete()
     if is_closed:
         close_period(period=present.previous)
     cluster.update(asleep_since=None)
 
-    bill_missed_use(orders.row, since=present.since - timedelta(hours=4))
+    for _ in range(2):
+        bill_missed_use(orders.row, since=present.since - timedelta(hours=4))
 
-    assert spans.get().since == present.since - timedelta(hours=billed_hours)
-    assert SleptTime.objects.get(month=present.previous.month).seconds == (10 - billed_hours) * 3600
+    earlier = compute_statements([acorn.pk], present.previous, now=present.until)[acorn.pk]
+    charges = compute_statements([acorn.pk], present, now=present.until)[acorn.pk].charges
+    assert earlier.net == in_its_month
+    assert [(it.meter, it.quantity, it.amount) for it in charges if it.reason.startswith("Running time of")] == late
+    assert SleptTime.objects.get(month=present.previous.month).seconds == 6 * 3600

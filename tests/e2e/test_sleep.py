@@ -130,6 +130,29 @@ def test_it_falls_asleep_beside_open_pages_and_the_usage_page_shows_that(sleeper
     assert (sleeper.read_mark(), sleeper.is_billed()) == (mark, False)
 
 
+@pytest.fixture
+def task_worker(stack, sleeper):
+    worker = stack.customer()
+    join = """
+        INSERT INTO tenants_membership (id, organization_id, user_id, role)
+        SELECT gen_random_uuid(), cluster.organization_id, person.id, 'task_worker'
+        FROM provisioning_cluster AS cluster, tenants_user AS person WHERE cluster.id = %s AND person.email = %s
+    """
+    with stack.superuser() as database:
+        database.execute(join, [sleeper.id, worker.api("GET", "/me")["label"]])
+    return worker
+
+
+def test_a_task_worker_reaches_a_sleepers_tasks_with_one_click(sleeper, task_worker):
+    sleeper.wait_for_sleep()
+    link = re.search(r'href="([^"]+)">Wake it', task_worker.page(f"{sleeper.path}/view/tasks/waiting"))[1]
+
+    shown = task_worker.page(link)
+
+    assert "My tasks" in shown
+    wait_until(sleeper.is_billed, "The bill")
+
+
 def test_a_backup_and_a_revocation_wake_it_free_of_charge(stack, sleeper):
     token = stack.access_token(sleeper.variables)
     for name in ("backups", "revoke-access"):

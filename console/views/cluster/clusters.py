@@ -37,6 +37,7 @@ from provisioning.policy.kinds import SIDE_KINDS
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime, topology
 from provisioning.selectors.costs import cluster_costs
 from provisioning.selectors.quota import cluster_quota
+from provisioning.selectors.sleep_savings import list_sleepers
 from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
@@ -85,7 +86,8 @@ def costs(request: HttpRequest, actor: Actor) -> HttpResponse:
     except ValueError as error:
         raise InvalidRequest("The URL has a cluster ID that is not valid.") from error
     found = cluster_costs(actor)
-    return render(request, "console/parts/cluster_costs.html", {"costs": {key: found.get(key) for key in wanted}})
+    context = {"costs": {key: found.get(key) for key in wanted}, "sleepers": list_sleepers(actor)}
+    return render(request, "console/parts/cluster_costs.html", context)
 
 
 @require_http_methods(["GET", "POST"])

@@ -132,7 +132,7 @@ def waiting_tasks(page: ViewPage) -> HttpResponse:
     try:
         found = list_waiting(page, _FIRST_ROWS)
     except Asleep:
-        found = {"problem": "This cluster is asleep, and may have tasks for you. Open its task lists to wake it."}
+        found = {"is_asleep": True}
     except ControlPlaneError as error:
         found = {"problem": error.message}
     return page.render("tasks/waiting", {"found": found, "origin": "?list=mine"})

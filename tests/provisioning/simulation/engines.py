@@ -52,6 +52,7 @@ class Node:
     revoked_below_version: int = 0
     may_doze: bool = False
     is_used: bool = True
+    used_since: int = 0
     needed_until: float = 0.0
     is_asleep: bool = False
     is_waking: bool = False
@@ -153,7 +154,8 @@ class Engine:
             SleepPhase.OFF: not node.may_doze,
             SleepPhase.READY: status is NodeStatus.SERVING and self.clock.seconds >= node.needed_until,
         }
-        return ObservedSleep(next((it for it, applies in checks.items() if applies), SleepPhase.AWAKE), node.is_used)
+        phase = next((it for it, applies in checks.items() if applies), SleepPhase.AWAKE)
+        return ObservedSleep(phase, node.is_used, used_since=node.used_since)
 
     def advance(self):
         """Let everything happen that is due by now."""

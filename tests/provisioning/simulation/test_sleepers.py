@@ -1,5 +1,7 @@
 """An unused cluster sleeps, wakes for every operation, and is billed only once a client is back."""
 
+from datetime import UTC, datetime, timedelta
+
 import pytest
 
 from billing.models import InstanceGap, UsageSpan
@@ -12,6 +14,7 @@ from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
 from tests.provisioning.simulation import faults
 from tests.provisioning.simulation.histories import let_sleep, run_history_of_sleeper, start_sleeper
+from tests.provisioning.simulation.requests import REQUESTS
 from tests.provisioning.simulation.world import HOUR
 
 SEEDS = [pytest.param(seed, marks=() if seed < 1 else pytest.mark.chaos) for seed in range(200)]
@@ -198,3 +201,27 @@ def test_a_node_that_waits_for_room_is_reported_and_not_restarted(world, judge):
 
     assert (world.shown.phase, world.row.is_announced_unhealthy, engine.nodes[0].starts) == ("unhealthy", True, 1)
     assert "no memory to wake" in str(world.row.conditions)
+
+
+@pytest.mark.parametrize("name", ["suspend", "resize"])
+def test_a_use_is_billed_at_its_size_although_a_request_comes_before_flowplane_sees_it(world, judge, name):
+    world.engine.wake()
+    world.run(20)
+    # The triggers follow the real clock, and not the simulated one.
+    now = datetime.now(UTC).replace(microsecond=0)
+    slept_at = now - timedelta(hours=10)
+    used_since = now - timedelta(hours=4)
+    size = world.row.size_id
+    Cluster.objects.update(asleep_since=slept_at, unchanged_until=slept_at)
+    Cluster.objects.update(unchecked_sleeps=[])
+    spans = UsageSpan.objects.filter(resource=world.cluster_id, meter="running_time")
+    spans.delete()
+    world.engine.note_use()
+    world.engine.nodes[0].used_since = int(used_since.timestamp())
+
+    world.finish(REQUESTS[name](world))
+
+    span = spans.get(size=size)
+    assert span.since == used_since
+    assert now <= span.until <= datetime.now(UTC)
+    assert world.row.unchecked_sleeps == []

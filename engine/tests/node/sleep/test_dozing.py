@@ -14,6 +14,7 @@ from tests.node.backup.store import with_limit
 from tests.node.process import ONE_TASK
 from tests.node.sleep.sleepers import SleepyNode
 from tests.view.connectors.parts import webhook
+from tests.view.events.sending import counts_of, create_key, event, post
 
 pytestmark = pytest.mark.faults
 
@@ -155,6 +156,19 @@ def test_a_webhook_waits_for_a_view_that_starts_slowly(tmp_path):
         response = httpx.post(f"http://127.0.0.1:{node.port}/inbound/orders", json={}, timeout=90)
 
         assert (response.status_code, node.instances_started()) == (200, 1)
+
+
+def test_a_sender_with_a_key_waits_for_a_view_that_starts_slowly(tmp_path):
+    program = with_limit("flowplane_engine.node.view_host.view_keeper", "_ANSWER_FIRST_SECONDS", 10.5)
+    with SleepyNode(tmp_path, "--view", "yes", program=program) as node, node.client() as client:
+        _, key = create_key(client, "shop")
+        node.allow_dozing()
+        node.wait_for_doze()
+
+        response = post(client, event("paid"), {"authorization": key})
+
+        assert response.status_code == 200
+        assert counts_of(response.json()) == (1, 0)
 
 
 def test_a_lists_question_is_not_given_as_work(node):
