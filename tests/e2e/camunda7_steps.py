@@ -95,7 +95,8 @@ def import_marked_instance(customer, cluster_id, text):
     for path in ("import", "import/deployments", "import/instances", "import/instances/changes"):
         assert text in str(customer.api("POST", f"{view}/{path}", steps[path]))
     assert customer.api("GET", f"{view}/import")["staged_count"] == 1
-    assert text in str(customer.api("GET", f"{view}/import/instances?cursor={text}"))
+    assert text in str(customer.api("GET", f"{view}/import/instances"))
+    assert customer.request("GET", f"{view}/import/instances?cursor={text}").status_code == 400
     customer.api("POST", f"{view}/import/abort", steps["import/abort"])
     for path in ("import/commit", "import/finish"):
         assert customer.request("POST", f"{view}/{path}", steps[path]).status_code == 409
