@@ -8,12 +8,18 @@ from pathlib import Path
 import pytest
 from flowplane_engine.node.server import CertificateFiles, Method, RpcServer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from pyzeebe.proto.gateway_pb2 import ActivatedJob, CompleteJobRequest
+from pyzeebe.proto.gateway_pb2 import (
+    ActivatedJob,
+    CompleteJobRequest,
+    CreateProcessInstanceRequest,
+    CreateProcessInstanceResponse,
+)
 
-from tools.bench.engine_inside.clients import CallFailed, LightClient
+from tools.bench.engine_inside.clients import CallFailed, LightClient, StockClient
 from tools.bench.engine_inside.costs import Cost
 from tools.bench.engine_inside.credentials import write_credentials
 from tools.bench.engine_inside.figures import table
+from tools.bench.engine_inside.load import start_instances
 from tools.bench.engine_inside.scaling import list_figures
 
 
@@ -42,6 +48,32 @@ def test_light_client_reads_long_responses_and_errors(tmp_path):
 
     asyncio.run(run())
     assert received == [job.SerializeToString()] * 6
+
+
+@pytest.mark.parametrize("is_light", [True, False])
+def test_a_load_repeats_a_start_that_a_saturated_node_refuses(tmp_path, is_light):
+    (tmp_path / "token").write_text(write_credentials(tmp_path))
+    attempts = []
+
+    async def admit_second(request):
+        attempts.append(request.bpmnProcessId)
+        if len(attempts) == 1:
+            raise Refused("The history lags.", RpcStatus.RESOURCE_EXHAUSTED)
+        return CreateProcessInstanceResponse()
+
+    async def start_one():
+        method = Method(CreateProcessInstanceRequest, admit_second)
+        server = RpcServer({"/gateway_protocol.Gateway/CreateProcessInstance": method})
+        await server.start("127.0.0.1", 0, CertificateFiles(tmp_path / "tls.crt", tmp_path / "tls.key"))
+        address = f"127.0.0.1:{server.port}"
+        client = await LightClient.connect(address, tmp_path) if is_light else StockClient(address, tmp_path)
+        await start_instances([client], "order", 1)
+        await client.close()
+        await server.stop(0)
+
+    asyncio.run(start_one())
+
+    assert attempts == ["order", "order"]
 
 
 def test_capacity_is_derived_from_the_busiest_process():

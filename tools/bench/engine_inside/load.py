@@ -12,18 +12,38 @@ import json
 import sys
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+import grpc
 import uvloop
+from flowplane_engine.protocol.refusals import RpcStatus
 from pyzeebe.proto import gateway_pb2 as messages
 
-from tools.bench.engine_inside.clients import Client, StockClient
+from tools.bench.engine_inside.clients import CallFailed, Client, StockClient
 from tools.bench.engine_inside.models import MESSAGE, ORDER_ID, VARIABLES
 
 RESULT_TIMEOUT_MS = 30_000
 CHANNELS = 8
+_PATIENCE_SECONDS = 300
+_RETRY_SECONDS = 0.1
+
+
+async def call_until_admitted(call: Callable[[], Awaitable[object]]) -> None:
+    """Repeat a call that gets RESOURCE_EXHAUSTED. A saturated node refuses starts while its history lags."""
+    deadline = time.monotonic() + _PATIENCE_SECONDS
+    while True:
+        try:
+            await call()
+        except (CallFailed, grpc.aio.AioRpcError) as error:
+            status = error.status if isinstance(error, CallFailed) else error.code().value[0]
+            if status != RpcStatus.RESOURCE_EXHAUSTED or time.monotonic() > deadline:
+                raise
+            await asyncio.sleep(_RETRY_SECONDS)
+        else:
+            return
 
 
 async def run_callers(
@@ -48,7 +68,7 @@ async def run_callers(
             if has_message:
                 await _run_with_message(client, process_id)
             else:
-                await client.call("CreateProcessInstanceWithResult", request)
+                await call_until_admitted(partial(client.call, "CreateProcessInstanceWithResult", request))
             durations.append(time.perf_counter() - start_time)
 
     await asyncio.gather(*(call_repeatedly(clients[index % len(clients)]) for index in range(callers)))
@@ -63,10 +83,16 @@ def make_start(process_id: str, variables: str) -> Any:
 
 async def _run_with_message(client: Client, process_id: str) -> None:
     key = uuid.uuid4().hex
-    result = client.call("CreateProcessInstanceWithResult", make_start(process_id, VARIABLES.replace(ORDER_ID, key)))
+    start = make_start(process_id, VARIABLES.replace(ORDER_ID, key))
     message = messages.PublishMessageRequest(name=MESSAGE, correlationKey=key, timeToLive=RESULT_TIMEOUT_MS)
-    await client.call("PublishMessage", message)
-    await result
+
+    async def send_both() -> None:
+        result = client.call("CreateProcessInstanceWithResult", start)
+        await call_until_admitted(partial(client.call, "PublishMessage", message))
+        await result
+
+    # The message is repeated with the start, because it could expire meanwhile.
+    await call_until_admitted(send_both)
 
 
 async def start_instances(clients: Sequence[Client], process_id: str, count: int) -> None:
@@ -78,7 +104,7 @@ async def start_instances(clients: Sequence[Client], process_id: str, count: int
         nonlocal remaining
         while remaining > 0:
             remaining -= 1
-            await client.call("CreateProcessInstance", request)
+            await call_until_admitted(partial(client.call, "CreateProcessInstance", request))
 
     await asyncio.gather(*(start_repeatedly(clients[index % len(clients)]) for index in range(64)))
 
