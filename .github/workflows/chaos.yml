@@ -22,3 +22,13 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - run: git config --global --add safe.directory "$PWD"
       - run: make chaos SEED=${{ github.run_number }}
+
+  benchmarks:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with: {fetch-depth: 0, persist-credentials: false}
+      # The testbed's images are made of Debian's packages.
+      - run: sudo apt-get update && sudo apt-get install --yes debian-archive-keyring
+      - run: sudo make chaos NAME=benchmarks

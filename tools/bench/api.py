@@ -33,16 +33,19 @@ from embedded.setup import CHECKOUT, VENV
 from provisioning.domain.releases import CURRENT_RELEASE
 from tools.bench.seeds.organization import fill
 from tools.bench.support.pairs import MAX_TRIES, interleaved, percentile, ratio_of
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 from tools.bench.support.web import LOGGED_STATEMENT, superuser, web_process
 from tools.testbench import Testbench
 
-ROWS, PAIRS = 1_000_000, 9
+ROWS = sized(1_000_000, tiny=150)
+PAIRS = sized(9, tiny=1)
 CONNECTIONS = 4
 # The CPU of a read, relative to that of the commit in `--beside`.
 MAX_RATIO = 1.1
 COMPARED = ("clusters/{id}", "clusters", "operations", "members", "api-credentials", "audit-events")
 # Requests on each connection in each round.
-CREATIONS, READS, PAGES, NUMBERED_PAGES = 25, 60, 25, 2
+CREATIONS, READS, PAGES, NUMBERED_PAGES = sized((25, 60, 25, 2), tiny=(1, 1, 1, 1))
 PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
 _SETTINGS = {
     "DJANGO_SETTINGS_MODULE": "tools.bench.baselines.bare_settings",
@@ -59,17 +62,19 @@ def main() -> int:
     parser.add_argument("--creations", action="store_true", help="measure only creations (CPU and wall time)")
     parser.add_argument("--beside", metavar="COMMIT", help="only compare reads by token with an earlier commit's")
     options = parser.parse_args()
+    parts = Parts()
     bench = Testbench()
     try:
         bench.start(durable=True)
         bench.migrate()
-        figures = _Figures(bench, options.rows, options.pairs)
+        figures = _Figures(bench, options.rows, options.pairs, parts)
         if options.beside:
             figures.show_beside(options.beside)
         else:
             figures.show(only_creations=options.creations)
     finally:
         bench.stop()
+    parts.exit_if_failed()
     return 0
 
 
@@ -83,8 +88,9 @@ def choose_settings(tree: Path) -> dict[str, str]:
 class _Figures:
     """Takes all measurements in sequence on one database."""
 
-    def __init__(self, bench: Testbench, rows: int, pairs: int) -> None:
+    def __init__(self, bench: Testbench, rows: int, pairs: int, parts: Parts) -> None:
         self._bench, self._rows, self._pairs = bench, rows, pairs
+        self._parts = parts
         self._inputs_file = bench.home.root / "inputs.json"
         self._notes: list[str] = []
         # Each block of creations needs a fresh organization, because every creation counts the organization's clusters.
@@ -96,7 +102,8 @@ class _Figures:
     def show(self, *, only_creations: bool) -> None:
         """Print the tables."""
         self._fill()
-        self._count()
+        with self._parts.measuring("statements"):
+            self._count()
         print("\n### CPU of one request\n" + COST_HEAD, flush=True)
         self._print("create")
         self._bench.stop_broker()
@@ -104,7 +111,8 @@ class _Figures:
         self._bench.start_broker()
         if not only_creations:
             self._show_reads()
-        self._measure_wall(only_creations=only_creations)
+        with self._parts.measuring("wall time"):
+            self._measure_wall(only_creations=only_creations)
         print("\nWarnings during the run:\n")
         for note in self._notes:
             print(f"- {note}")
@@ -120,15 +128,16 @@ class _Figures:
         with ExitStack() as stack:
             readers = {side: stack.enter_context(self._reader(tree)) for side, tree in trees.items()}
             for name in COMPARED:
-                path = "/api/v1/" + name.format(id=self._cluster)
-                before, now = (self._count_in(partial(read, path))[path].total() for read in readers.values())
-                cpu = interleaved({side: partial(read, path) for side, read in readers.items()}, self._pairs)
-                ratio = ratio_of(cpu["now"], cpu["before"])
-                excess = {"%": 100 * (ratio.median / MAX_RATIO - 1), "statements": now - before}
-                missed = " and ".join(f"{amount:.3g} {unit}" for unit, amount in excess.items() if amount > 0)
-                medians = " -> ".join(f"{statistics.median(it):.2f}" for it in cpu.values())
-                verdict = f"missed by {missed}" if missed else "met"
-                print(f"| {name} | {before} -> {now} | {medians} ms | {ratio} | {verdict} |", flush=True)
+                with self._parts.measuring(name):
+                    path = "/api/v1/" + name.format(id=self._cluster)
+                    before, now = (self._count_in(partial(read, path))[path].total() for read in readers.values())
+                    cpu = interleaved({side: partial(read, path) for side, read in readers.items()}, self._pairs)
+                    ratio = ratio_of(cpu["now"], cpu["before"])
+                    excess = {"%": 100 * (ratio.median / MAX_RATIO - 1), "statements": now - before}
+                    missed = " and ".join(f"{amount:.3g} {unit}" for unit, amount in excess.items() if amount > 0)
+                    medians = " -> ".join(f"{statistics.median(it):.2f}" for it in cpu.values())
+                    verdict = f"missed by {missed}" if missed else "met"
+                    print(f"| {name} | {before} -> {now} | {medians} ms | {ratio} | {verdict} |", flush=True)
 
     @contextmanager
     def _reader(self, tree: Path) -> Iterator[Callable[[str], float]]:
@@ -205,7 +214,8 @@ class _Figures:
             print(f"| {name} | {cells[0]} | {cells[1]} | {counted['count'] or 'none'} |", flush=True)
 
     def _print(self, program: str) -> None:
-        print(self._run_inside(program, str(self._inputs_file)).rstrip(), flush=True)
+        with self._parts.measuring(program):
+            print(self._run_inside(program, str(self._inputs_file)).rstrip(), flush=True)
 
     def _run_inside(self, *arguments: str, role: str = "app") -> str:
         argv = [str(VENV / "bin" / "python"), "-m", "tools.bench.api_inside", *arguments]
@@ -244,6 +254,10 @@ class _Figures:
         self._compare(port, "list", self._numbered())
 
     def _compare(self, port: int, title: str, sides: Mapping[str, _Load]) -> None:
+        with self._parts.measuring(f"wall time of {title}"):
+            self._print_sides(port, title, sides)
+
+    def _print_sides(self, port: int, title: str, sides: Mapping[str, _Load]) -> None:
         """Print a row per side: percentiles over all rounds, and its medians relative to the first side's."""
         for side in sides.values():
             _run_load(port, side)  # warm up threads and connections

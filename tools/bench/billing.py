@@ -11,6 +11,7 @@ import sys
 from embedded.setup import CHECKOUT
 from tools.bench.billing_inside.invoice_run import RunResult, compare_runs
 from tools.bench.support.formatting import MET, describe_machine, judge
+from tools.bench.support.parts import Parts
 from tools.bench.support.sizes import sized
 from tools.testbench import Testbench
 
@@ -26,25 +27,31 @@ def main() -> int:
     """Measure, and print a table whose last line counts the goals that are met."""
     count = int(sys.argv[1]) if len(sys.argv) > 1 else INVOICES
     print(describe_machine(), end="\n\n", flush=True)
-    rows = _measure(count)
+    parts = Parts()
+    rows = _measure(count, parts)
     print("| what | measured | goal | | method |\n|---|---|---|---|---|")
     for row in rows:
         print(f"| {' | '.join(row)} |")
     print(f"\ngoals met: {sum(row[3] == MET for row in rows)} of {len(rows)}")
+    parts.exit_if_failed()
     return 0
 
 
-def _measure(count: int) -> list[Row]:
+def _measure(count: int, parts: Parts) -> list[Row]:
+    rows = []
     bench = Testbench()
     try:
         bench.start(durable=True)
         bench.migrate()
         environment = bench.environment("system")
         # Storage comes first, because it folds the usage of every cluster in the database.
-        storage = _judge_storage(_measure_storage(environment))
-        return [*_judge_runs(count, *compare_runs(bench.home, environment, organizations=count)), storage]
+        with parts.measuring("storage"):
+            rows.append(_judge_storage(_measure_storage(environment)))
+        with parts.measuring("invoice runs"):
+            rows += _judge_runs(count, *compare_runs(bench.home, environment, organizations=count))
     finally:
         bench.stop()
+    return rows
 
 
 def _measure_storage(environment: dict[str, str]) -> int:

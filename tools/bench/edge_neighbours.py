@@ -17,12 +17,13 @@ from uuid import UUID, uuid4
 from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT, HAPROXY, VENV, find_python, provide_tools
+from tools.bench.support.sizes import sized
 from tools.edge import DOMAIN, Edge, running_edge
 from tools.scratch import free_port, temporary_folder
 
 # Below what one engine accepts, so that the neighbour could fill the edge.
-LIMIT = 900
-PHASE_SECONDS = 4
+LIMIT = sized(900, tiny=200)
+PHASE_SECONDS = sized(4, tiny=0.5)
 PAUSE_SECONDS = 0.02
 # Refused workers try again about 200 times a second in all.
 RETRY_SECONDS = 0.005

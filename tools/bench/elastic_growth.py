@@ -20,14 +20,16 @@ from embedded.http_client import UserClient, wait_for
 from embedded.machine import Machine, prepare_machine, running
 from embedded.setup import CHECKOUT
 from tools.bench.figures import nodes_of, sign_up, temporary_home
+from tools.bench.support.sizes import sized
 
 SPEEDUP = 90
 DISK_MIB = 256
 VARIABLE_BYTES = 100_000
 # The history is what fills first, and has a quarter of the disk.
-STARTS = 4 * (DISK_MIB // 4) * 2**20 // VARIABLE_BYTES
+STARTS = sized(4 * (DISK_MIB // 4) * 2**20 // VARIABLE_BYTES, tiny=5)
+LOAD_SECONDS = sized(4 * 3600 / SPEEDUP, tiny=2)
 # The view deletes history every 10 s.
-SETTLE_SECONDS = 15
+SETTLE_SECONDS = sized(15, tiny=1)
 _SHRINK_SIZE = f"""
 from provisioning.models import Size
 Size.objects.filter(pk="small").update(disk_mib={DISK_MIB})
@@ -97,7 +99,7 @@ def measure_growth() -> str:
             nodes = set(nodes_of(machine))
             began = time.monotonic()
             for number in range(STARTS):
-                time.sleep(max(0, began + number / STARTS * 4 * 3600 / SPEEDUP - time.monotonic()))
+                time.sleep(max(0, began + number / STARTS * LOAD_SECONDS - time.monotonic()))
                 growing.start_instance()
                 fixed.start_instance()
             seconds = time.monotonic() - began
@@ -119,7 +121,3 @@ def _faster_clock(machine: Machine) -> Iterator[None]:
             yield
         finally:
             process.terminate()
-
-
-if __name__ == "__main__":
-    print(measure_growth())

@@ -24,10 +24,11 @@ from tests.charts.trial.terminal import is_console_served, poll_slowly
 from tests.e2e.stack import Customer
 from tests.kubernetes import Kubernetes, marked_cluster
 from tools.bench.support.formatting import judge_at_most
+from tools.bench.support.sizes import sized
 from tools.testbed.bed import build_command
 
-CLUSTERS = 10
-SLEEPERS = 8
+CLUSTERS = sized(10, tiny=2)
+SLEEPERS = sized(8, tiny=1)
 # The goal for each `sleep.requestPercent`.
 GOALS = {100: 0.25, 25: 0.1}
 # A tenth of the default, so that ten clusters get the headroom that each ten of a hundred would.

@@ -1,6 +1,7 @@
 """`make bench NAME=engine`: measures what needs the control plane, then runs the engine's benchmark on its release.
 
 With options, which are those of `tools/bench/engine_inside`, only that benchmark runs.
+`--only control-plane` measures only the rest: a new cluster, the demo and idle clusters.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import Any
 
 import grpc
 import requests
@@ -29,19 +31,25 @@ from embedded.installing.programs import POSTGRES, provide_program
 from embedded.machine import prepare_machine, running
 from embedded.processes import run
 from embedded.setup import CHECKOUT, set_up
+from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
 from tools.bench.first_demo import BASELINE
 from tools.bench.idle_clusters import measure_idle_clusters
 from tools.bench.releases import LAST_RELEASE, build_release
 from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
-DEMOS = 3
+DEMOS = sized(3, tiny=1)
 
 
 def main() -> int:
     """Measure, and let the engine's benchmark print one table of everything."""
-    programs = _provide_programs()
     parts = Parts()
+    if sys.argv[1:] in (["--only", "control-plane"], ["--only=control-plane"]):
+        print(table([Figure(**fields) for fields in _measure_product(parts)]))
+        parts.exit_if_failed()
+        return 0
+    programs = _provide_programs()
     options = sys.argv[1:] or ["--more-figures", json.dumps(_measure_product(parts))]
     command = [sys.executable, "-m", "benchmark", *programs, *options]
     status = subprocess.run(command, cwd=SOURCE, check=False).returncode
@@ -70,7 +78,7 @@ def _provide_programs() -> list[str]:
     return [f"--{name}={path}" for name, path in programs.items()]
 
 
-def _measure_product(parts: Parts) -> list[dict[str, object]]:
+def _measure_product(parts: Parts) -> list[dict[str, Any]]:
     figures = []
     with parts.measuring("new clusters"):
         figures.append(_measure_creation())

@@ -30,23 +30,32 @@ from embedded.journey import Journey
 from embedded.machine import Machine, prepare_machine, running
 from embedded.supervision import Supervisor
 from embedded.terminal import Terminal
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
-CLUSTERS = 9
-ENQUEUES = 200
+CLUSTERS = sized(9, tiny=1)
+ENQUEUES = sized(200, tiny=2)
+SETTLE_SECONDS = sized(20, tiny=1)
 
 
 def main() -> int:
     """Start the product in a temporary folder, measure, print the results and clean up."""
+    parts = Parts()
     with temporary_home() as home:
         machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
             client = sign_up(machine)
-            _show("accepted -> healthy", _accepted_to_healthy(client))
+            with parts.measuring("new clusters"):
+                _show("accepted -> healthy", _accepted_to_healthy(client))
             cluster_id = _healthy_cluster(client)[0]
-            _show_inside("no-op reconciliation", machine, "noop", cluster_id)
-            _show_inside("enqueue -> reconciliation recorded", machine, "enqueue", cluster_id)
-            time.sleep(20)
-            _show("idle memory (PSS)", _memory(machine, supervisor))
+            with parts.measuring("a reconciliation"):
+                _show_inside("no-op reconciliation", machine, "noop", cluster_id)
+            with parts.measuring("the queue"):
+                _show_inside("enqueue -> reconciliation recorded", machine, "enqueue", cluster_id)
+            with parts.measuring("memory"):
+                time.sleep(SETTLE_SECONDS)
+                _show("idle memory (PSS)", _memory(machine, supervisor))
+    parts.exit_if_failed()
     return 0
 
 
@@ -103,6 +112,8 @@ def _healthy_cluster(client: UserClient) -> tuple[str, float]:
     cluster_id: str = created["cluster"]["id"]
     operation = created["operation"]
     while operation["state"] != "succeeded":
+        if operation["finished_at"]:
+            raise RuntimeError(f"The cluster was not created: {operation}")
         time.sleep(1.0)
         operation = client.api("GET", f"/operations/{operation['id']}")
     accepted, healthy = (datetime.fromisoformat(operation[name]) for name in ("created_at", "finished_at"))
@@ -145,7 +156,7 @@ def _is_in_region(machine: Machine, process: psutil.Process | None) -> bool:
 
 def _show_inside(title: str, machine: Machine, measurement: str, cluster_id: str) -> None:
     argv = [sys.executable, "-m", "tools.bench.inside", measurement, cluster_id, str(ENQUEUES)]
-    result = subprocess.run(argv, env=machine.environment("system"), capture_output=True, text=True, check=True)
+    result = subprocess.run(argv, env=machine.environment("system"), stdout=subprocess.PIPE, text=True, check=True)
     _show(title, *result.stdout.strip().splitlines())
 
 

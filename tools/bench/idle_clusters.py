@@ -19,12 +19,16 @@ from embedded.environment import chosen_ports
 from embedded.http_client import UserClient, wait_for
 from embedded.machine import prepare_machine, running
 from tools.bench.figures import create_cluster, measure_pss, nodes_of, sign_up, temporary_home
+from tools.bench.support.sizes import sized
 
-CLUSTERS = 100
+CLUSTERS = sized(100, tiny=2)
+MINUTES = sized(2, tiny=0.02)
 # Longer than the watch process polls new nodes faster, and than their first restore point takes.
-SETTLE_SECONDS = 20
+SETTLE_SECONDS = sized(20, tiny=1)
 # A region reserves each size's whole memory and disk, which idle clusters do not use.
 MEMORY_BUDGET_MB = "65536"
+# Each cluster takes five ports, so the demo's range is too small for them.
+ENGINE_PORTS = "26510-27499"
 RAISE_LIMITS = f"""
 from billing.models import Plan
 from provisioning.models import Size
@@ -33,9 +37,10 @@ Size.objects.filter(pk="small").update(disk_mib=128)
 """
 
 
-def measure_idle_clusters(stage: str = "dev", minutes: float = 2) -> list[dict[str, object]]:
+def measure_idle_clusters(stage: str = "dev", minutes: float = MINUTES) -> list[dict[str, object]]:
     """Return the figures, as `tools/bench/engine_inside` takes them."""
     os.environ["FLOWPLANE_ENGINE_MEMORY_MB"] = MEMORY_BUDGET_MB
+    os.environ.setdefault("FLOWPLANE_ENGINE_PORTS", ENGINE_PORTS)
     with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):
         machine = prepare_machine(home, chosen_ports())
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
@@ -90,7 +95,7 @@ def main() -> None:
     parser.add_argument(
         "--stage", choices=("dev", "prod"), default="dev", help="production clusters archive their logs"
     )
-    parser.add_argument("--minutes", type=float, default=2)
+    parser.add_argument("--minutes", type=float, default=MINUTES)
     options = parser.parse_args()
     print(json.dumps(measure_idle_clusters(options.stage, options.minutes), indent=2))
 

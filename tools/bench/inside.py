@@ -21,10 +21,8 @@ from django.test.utils import CaptureQueriesContext  # noqa: E402
 from provisioning import reconciler, workqueue  # noqa: E402
 from provisioning.models import Cluster  # noqa: E402
 
-NOOP_RECONCILIATIONS = 200
 
-
-def measure_noop(cluster_id: UUID) -> None:
+def measure_noop(cluster_id: UUID, times: int) -> None:
     """Print the statements, connections and CPU time of a reconciliation that has nothing to do."""
     calls: list[str] = []
     sys.addaudithook(lambda event, _args: calls.append(event) if event in _REGION_EVENTS else None)
@@ -33,10 +31,10 @@ def measure_noop(cluster_id: UUID) -> None:
         reconciler.reconcile_once(cluster_id)
     print(f"{len(queries)} SQL statements, {len(calls)} calls to the engine or the region (exact)")
     used = time.process_time()
-    for _ in range(NOOP_RECONCILIATIONS):
+    for _ in range(times):
         _make_due(cluster_id)
         reconciler.reconcile_once(cluster_id)
-    print(f"{(time.process_time() - used) / NOOP_RECONCILIATIONS * 1000:.1f} ms CPU each (n={NOOP_RECONCILIATIONS})")
+    print(f"{(time.process_time() - used) / times * 1000:.1f} ms CPU each (n={times})")
 
 
 # Audit events that indicate a call to the region. psycopg connects through libpq, so it raises none.
@@ -70,6 +68,6 @@ def _now() -> object:
 
 if __name__ == "__main__":
     if sys.argv[1] == "noop":
-        measure_noop(UUID(sys.argv[2]))
+        measure_noop(UUID(sys.argv[2]), int(sys.argv[3]))
     else:
         measure_enqueue(UUID(sys.argv[2]), int(sys.argv[3]))

@@ -22,10 +22,12 @@ from embedded import keyring
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
 from tools.bench.seeds.installation import fill
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 from tools.testbench import Testbench
 
-FEW, MANY = 100, 10_000
-RUNS = 3
+FEW, MANY = sized((100, 10_000), tiny=(1, 2))
+RUNS = sized(3, tiny=1)
 
 
 @dataclass(frozen=True)
@@ -41,16 +43,19 @@ def main() -> int:
     """Measure a small installation and one whose cluster count is the first argument."""
     many = int(sys.argv[1]) if len(sys.argv) > 1 else MANY
     print("| clusters | what | seconds, median of 3 (range) | of CPU | file | peak memory |\n|---|---|---|---|---|---|")
+    parts = Parts()
     for clusters in (FEW, many):
         bench = Testbench()
         try:
-            bench.start(durable=True)
-            bench.migrate()
-            with _owner(bench) as connection:
-                fill(connection, clusters)
-            _Rounds(bench, clusters).run()
+            with parts.measuring(f"{clusters:,} clusters"):
+                bench.start(durable=True)
+                bench.migrate()
+                with _owner(bench) as connection:
+                    fill(connection, clusters)
+                _Rounds(bench, clusters).run(parts)
         finally:
             bench.stop()
+    parts.exit_if_failed()
     return 0
 
 
@@ -69,7 +74,7 @@ class _Rounds:
         self._tools = bench.binaries.postgres
         self._variables = {"PGHOST": str(bench.home.postgres), "PGUSER": "flowplane_owner", "PATH": os.environ["PATH"]}
 
-    def run(self) -> None:
+    def run(self, parts: Parts) -> None:
         """Run each command `RUNS` times and print a row for it."""
         steps: dict[str, Callable[[int], CommandUsage]] = {
             "installation_backup": self._back_up,
@@ -81,9 +86,11 @@ class _Rounds:
         usage: dict[str, list[CommandUsage]] = {name: [] for name in steps}
         for number in range(RUNS):
             for name, step in steps.items():
-                usage[name].append(step(number))
+                with parts.measuring(name):
+                    usage[name].append(step(number))
         for name, runs in usage.items():
-            self._print(name, runs)
+            if len(runs) == RUNS:
+                self._print(name, runs)
 
     def _print(self, name: str, runs: Sequence[CommandUsage]) -> None:
         seconds = sorted(run.seconds for run in runs)

@@ -26,6 +26,8 @@ from embedded.processes import forward_interrupts, ignore_interrupts, install_in
 from embedded.setup import CHECKOUT
 from tests.kubernetes import Kubernetes
 from tools.bench.k8s_sides.metrics import FLOWPLANE, GROUP, PLANES, REGIONS, make_accounts, planes
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 from tools.testbed.bed import Bed, build_command
 from tools.testbed.engine_image import REPOSITORY
 from tools.testbed.simulated import SCHEDULING
@@ -55,10 +57,16 @@ def main(argv: Sequence[str] | None = None) -> int:
         return _inside(options, arguments)
     if "burst" in options.figure and importlib.util.find_spec("kopf") is None:
         raise SetupError("kopf is missing. Install it with `python -m embedded.setup bench`.")
+    parts = Parts()
     for figure in options.figure:
-        status = _in_a_testbed(figure, options, arguments)
-        if status:
-            return status
+        with parts.measuring(figure):
+            status = _in_a_testbed(figure, options, arguments)
+            if status == 1:
+                raise SetupError(f"The figure {figure} has failed.")
+            if status:
+                # A signal, such as Ctrl-C, has ended it.
+                return status
+    parts.exit_if_failed()
     return 0
 
 
@@ -66,12 +74,22 @@ def options_parser() -> argparse.ArgumentParser:
     """Return the argument parser, which `tools.bench.k8s_inside` also uses."""
     parser = argparse.ArgumentParser(prog="tools.bench.k8s", description=__doc__)
     parser.add_argument("--figure", nargs="+", choices=FIGURES, default=["one"], help="figures to measure (one)")
-    parser.add_argument("--tenants", type=int, default=300, help="tenants in a burst and in the largest fleet (300)")
-    parser.add_argument("--pairs", type=int, default=9, help="rounds of each comparison (9)")
-    parser.add_argument("--block", type=int, default=30, help="tenants per round of the burst comparison (30)")
-    parser.add_argument("--minutes", type=float, default=2.0, help="how long an idle fleet is measured (2)")
     parser.add_argument(
-        "--steps", type=int, nargs="*", default=[10, 100], help="smaller fleets to measure first (10 100)"
+        "--tenants", type=int, default=sized(300, tiny=3), help="tenants in a burst and in the largest fleet (300)"
+    )
+    parser.add_argument("--pairs", type=int, default=sized(9, tiny=1), help="rounds of each comparison (9)")
+    parser.add_argument(
+        "--block", type=int, default=sized(30, tiny=2), help="tenants per round of the burst comparison (30)"
+    )
+    parser.add_argument(
+        "--minutes", type=float, default=sized(2.0, tiny=0.05), help="how long an idle fleet is measured (2)"
+    )
+    parser.add_argument(
+        "--steps",
+        type=int,
+        nargs="*",
+        default=sized([10, 100], tiny=[1]),
+        help="smaller fleets to measure first (10 100)",
     )
     parser.add_argument(
         "--regions", type=int, choices=(1, 2), default=1, help="regions of a fleet; 2 measures only idle cost (1)"

@@ -26,11 +26,13 @@ from embedded.setup import CHECKOUT, VENV
 from tools.bench.edge_neighbours import measure_edge
 from tools.bench.support.formatting import describe_machine, format_median, judge_at_most
 from tools.bench.support.pairs import ratio_of
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 from tools.bench.support.web import superuser, web_process
 from tools.testbench import Testbench
 
 GOAL_RATIO = 2
-PHASE_SECONDS = 6
+PHASE_SECONDS = sized(6, tiny=0.5)
 # Each round hangs other clusters, so that it cannot profit from the circuit breakers that an earlier one has opened.
 CLUSTERS_PER_ROUND = 3
 READ_BYTES_PER_SECOND = 125_000
@@ -57,15 +59,19 @@ class Tenant:
 def main() -> None:
     """Print a verdict for each load."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--rounds", type=int, default=sized(5, tiny=1))
     parser.add_argument("--only", choices=("web", "edge"))
     arguments = parser.parse_args()
     print(describe_machine(), flush=True)
+    parts = Parts()
     if arguments.only != "edge":
-        _measure_web(arguments.rounds)
+        with parts.measuring("the web process"):
+            _measure_web(arguments.rounds, parts)
     if arguments.only != "web":
         print("The time for a poll on a new connection through the edge, and for its probe:")
-        _print_verdict("a cluster whose workers open all the connections they can", *measure_edge(arguments.rounds))
+        with parts.measuring("the edge"):
+            _print_verdict("a cluster whose workers open all the connections they can", *measure_edge(arguments.rounds))
+    parts.exit_if_failed()
 
 
 def _print_verdict(name: str, beside: Sequence[float], alone: Sequence[float]) -> None:
@@ -74,13 +80,13 @@ def _print_verdict(name: str, beside: Sequence[float], alone: Sequence[float]) -
     print(f"  {format_median(beside, ' ms')} against {format_median(alone, ' ms')} alone")
 
 
-def _measure_web(rounds: int) -> None:
+def _measure_web(rounds: int, parts: Parts) -> None:
     bench = Testbench()
     try:
         bench.start(durable=True)
         bench.migrate()
         with _seeded(bench, rounds) as tenants, web_process(bench, {}) as port:
-            _compare(port, tenants, rounds)
+            _compare(port, tenants, rounds, parts)
     finally:
         bench.stop()
 
@@ -114,7 +120,7 @@ def _list_loads(neighbour: Tenant, remote: Sequence[Tenant], round_number: int) 
     }
 
 
-def _compare(port: int, tenants: Sequence[Tenant], rounds: int) -> None:
+def _compare(port: int, tenants: Sequence[Tenant], rounds: int, parts: Parts) -> None:
     measured, neighbour, *remote = tenants
     calls = [(measured.token, f"/api/v1/{path}") for path in ("clusters", "audit-events.csv")]
     calls += [*measured.read_histories(0), ("", "/healthz")]
@@ -123,9 +129,12 @@ def _compare(port: int, tenants: Sequence[Tenant], rounds: int) -> None:
     statuses = defaultdict[str, list[int]](list)
     for round_number in range(rounds):
         for name, load in _list_loads(neighbour, remote, round_number).items():
-            alone[name].append(_measure_milliseconds(port, calls))
-            with _running(port, load, statuses[name]):
-                beside[name].append(_measure_milliseconds(port, calls))
+            with parts.measuring(name):
+                alone_ms = _measure_milliseconds(port, calls)
+                with _running(port, load, statuses[name]):
+                    beside_ms = _measure_milliseconds(port, calls)
+                alone[name].append(alone_ms)
+                beside[name].append(beside_ms)
     print("The time for a list of clusters, a CSV list, a read of a healthy cluster's history and a probe:")
     for name in alone:
         _print_verdict(name, beside[name], alone[name])

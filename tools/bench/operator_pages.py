@@ -19,11 +19,14 @@ from typing import Any
 from embedded.setup import CHECKOUT
 from tools.bench.console_pages import MeasuredPage, PageReader, read_statements
 from tools.bench.support.formatting import describe_machine
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 from tools.bench.support.web import superuser, web_process
 from tools.testbench import Testbench
 
-FEW, MANY = 100, 10_000
-ROUNDS = 7
+FEW = 100
+MANY = sized(10_000, tiny=200)
+ROUNDS = sized(7, tiny=1)
 MAX_RATIO = 2
 PAGES = {
     "Overview": "",
@@ -85,16 +88,20 @@ def seeded_fleet(clusters: int) -> Iterator[SeededFleet]:
         bench.stop()
 
 
-def _measure(*fleets: SeededFleet) -> None:
-    for index in range(len(PAGES)):
-        for fleet in fleets:
-            fleet.prepare()
-            fleet.reader.get(fleet.pages[index].path)  # loads the templates
-        for fleet in fleets * ROUNDS:
-            started = time.perf_counter()
-            fleet.reader.get(fleet.pages[index].path)
-            fleet.pages[index].milliseconds.append((time.perf_counter() - started) * 1000)
+def _measure(parts: Parts, *fleets: SeededFleet) -> None:
+    timed = set()
+    for index, title in enumerate(PAGES):
+        with parts.measuring(title):
+            for fleet in fleets:
+                fleet.prepare()
+                fleet.reader.get(fleet.pages[index].path)  # loads the templates
+            for fleet in fleets * ROUNDS:
+                started = time.perf_counter()
+                fleet.reader.get(fleet.pages[index].path)
+                fleet.pages[index].milliseconds.append((time.perf_counter() - started) * 1000)
+            timed.add(title)
     for fleet in fleets:
+        fleet.pages[:] = [page for page in fleet.pages if page.route in timed]
         fleet.prepare()
         # Now and then a request also records its session's activity, so the lower of two counts holds.
         again = [MeasuredPage(page.route, page.path) for page in fleet.pages]
@@ -108,8 +115,9 @@ def _measure(*fleets: SeededFleet) -> None:
 def main() -> None:
     """Measure, and print a table whose last line counts the goals that are met."""
     print(describe_machine(), end="\n\n", flush=True)
+    parts = Parts()
     with seeded_fleet(FEW) as few, seeded_fleet(MANY) as many:
-        _measure(few, many)
+        _measure(parts, few, many)
     print(f"| page | median at {FEW} | at {MANY:,} | ratio, at most {MAX_RATIO} | statements | |\n{'|---' * 6}|")
     met = 0
     for small, large in zip(few.pages, many.pages, strict=True):
@@ -125,6 +133,7 @@ def main() -> None:
         "\nThe clock process takes {survey:.1f} s for a survey, and {revenue:.1f} s for revenue.".format(**many.seeded)
     )
     print(f"goals met: {met} of {len(PAGES)}")
+    parts.exit_if_failed()
 
 
 if __name__ == "__main__":

@@ -19,12 +19,17 @@ from pathlib import Path
 
 from embedded.environment import base_environment
 from embedded.errors import SetupError
+from embedded.home import locate
 from embedded.processes import run, run_as_command
 from tools.bench.support.clones import fresh_clone
 from tools.bench.support.pairs import interleaved
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
 BASELINE = "6452211"
 GOAL = 0.5
+# Both commits have this file.
+SELECTION = sized("", tiny="tests/bench/test_formatting.py")
 PR_SET_CHILD_SUBREAPER = 36
 DOWNLOAD = """
 from embedded import home
@@ -50,7 +55,15 @@ def main() -> int:
     pairs = int(sys.argv[1]) if sys.argv[1:] else 1
     # Servers and engines leave their parents. This makes them our children, so that their CPU time is counted.
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
-    costs = interleaved({commit: partial(_measure, commit) for commit in (BASELINE, "HEAD")}, pairs)
+    costs: dict[str, list[Cost]] = {BASELINE: [], "HEAD": []}
+    parts = Parts()
+
+    def add_run(commit: str) -> None:
+        with parts.measuring(commit):
+            costs[commit].append(_measure(commit))
+
+    interleaved({commit: partial(add_run, commit) for commit in costs}, pairs)
+    parts.exit_if_failed()
     before, now = (statistics.median(cost.cpu_seconds for cost in side) for side in costs.values())
     ratio = now / before
     verdict = "met" if ratio <= GOAL else f"missed by {ratio / GOAL - 1:.0%}"
@@ -60,7 +73,7 @@ def main() -> int:
 
 def _measure(commit: str) -> Cost:
     with fresh_clone(commit) as clone:
-        environment = base_environment() | {"FLOWPLANE_CACHE": f"{clone.parent}/cache"}
+        environment = base_environment() | {"FLOWPLANE_CACHE": str(sized(clone.parent / "cache", tiny=locate().cache))}
         run(["make", "setup-development", f"PYTHON={sys.executable}"], purpose="Setup", cwd=clone, env=environment)
         run([clone / ".venv/bin/python", "-c", DOWNLOAD], purpose="Downloading the servers", cwd=clone, env=environment)
         cost = _run_tests(clone, environment)
@@ -70,7 +83,7 @@ def _measure(commit: str) -> Cost:
 
 def _run_tests(clone: Path, environment: dict[str, str]) -> Cost:
     started, used = time.perf_counter(), _read_cpu_seconds()
-    with subprocess.Popen(["make", "test"], cwd=clone, env=environment, stdout=sys.stderr) as make:
+    with subprocess.Popen(["make", "test", f"ARGS={SELECTION}"], cwd=clone, env=environment, stdout=sys.stderr) as make:
         # Adopted processes must be reaped at once, because tests wait until those are gone.
         pid, status = os.wait()
         while pid != make.pid:

@@ -1,4 +1,5 @@
 # The benchmarks, whose code is in tools/bench. `make bench NAME=list` lists them.
+# Each needs a case in tests/bench/test_tiny_runs.py, which runs it with BENCH_SIZE=tiny.
 
 .PHONY: bench endurance $(addprefix bench-,$(call names_in,bench))
 
@@ -77,4 +78,5 @@ bench-k8s: setup-bench #: Compare provisioning on Kubernetes with `helm install`
 	$(BIN)/python -m tools.bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
 bench-k8s-fleet: setup-bench #: Measure 8,000 idle tenants in two regions (root; an hour and a half)
-	$(BIN)/python -m tools.bench.k8s --figure fleet --regions 2 --tenants 8000 --steps --minutes 10 --budget 300 $(ARGS)
+	$(BIN)/python -m tools.bench.k8s --figure fleet --regions 2 --steps --budget 300 \
+		$(if $(filter tiny,$(BENCH_SIZE)),,--tenants 8000 --minutes 10) $(ARGS)

@@ -51,13 +51,16 @@ chaos-operations: setup-development #: Check 2,000 simulated histories of operat
 	$(PYTEST) -n 2 --dist worksteal -m chaos tests/provisioning/simulation $(ARGS)
 
 chaos-cases: setup-faults setup-servers setup-browser #: Run the control plane's slow cases that have no name of their own
-	$(PYTEST) -n 2 -m "chaos and not kubernetes" --ignore tests/provisioning/simulation \
+	$(PYTEST) -n 2 -m "chaos and not kubernetes" --ignore tests/provisioning/simulation --ignore tests/bench \
 		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves pairs releases samples worker_outages) \
 		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/local/test_local_replicated_engines) $(ARGS)
 
 chaos-nodes: setup-development #: Test local clusters of several nodes, their growth, and the closing of an organization
 	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/local/test_local_replicated_engines.py \
 		tests/e2e/test_growth.py tests/e2e/test_closing.py $(ARGS)
+
+chaos-benchmarks: setup-servers setup-kubernetes #: Run the benchmarks that no other suite can, at their tiny size (root, git history)
+	$(PYTEST) -m chaos tests/bench $(ARGS)
 
 chaos-releases: setup-development #: Upgrade clusters from the engine's previous release and back, under load (needs git history)
 	$(PYTEST) tests/e2e/test_releases.py $(ARGS)

@@ -33,6 +33,7 @@ from tools.bench.support.pairs import (
     ratio_of,
     spread,
 )
+from tools.bench.support.sizes import sized
 
 # The default middleware of `startproject`.
 PLAIN_MIDDLEWARE = [
@@ -46,8 +47,9 @@ PLAIN_MIDDLEWARE = [
 ]
 
 # Requests per block, and uncounted warm-up requests. PostgreSQL replans a prepared statement five times.
-BLOCKS = {"create": 25, "get": 50, "list": 8, "numbered": 2, "query": 40}
-WARM_UP = 8
+_FULL_BLOCKS = {"create": 25, "get": 50, "list": 8, "numbered": 2, "query": 40}
+BLOCKS = sized(_FULL_BLOCKS, tiny=dict.fromkeys(_FULL_BLOCKS, 2))
+WARM_UP = sized(8, tiny=1)
 
 
 @dataclass(frozen=True)

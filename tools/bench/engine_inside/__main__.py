@@ -14,7 +14,7 @@ import signal
 import sys
 import time
 from argparse import Namespace
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -71,7 +71,8 @@ def measure_memory(node: RunningNode, _: Namespace) -> list[Figure]:
         return [Figure("idle memory", node.memory_mb(), 80, "MB", "RSS of node and log server")]
 
 
-PARTS: dict[str, Callable[[RunningNode, Namespace], list[Figure]]] = {
+# A part with several cases yields each figure as soon as it has it, so that a later failure does not lose it.
+PARTS: dict[str, Callable[[RunningNode, Namespace], Iterable[Figure]]] = {
     "rates": measure_rates,
     "order-cpu": measure_order_cpu,
     "memory": measure_memory,

@@ -15,12 +15,13 @@ from tools.bench.engine_inside.measuring import run_callers, workers
 from tools.bench.engine_inside.models import ONE_TASK, model
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 NODES = 3
-KILLS = 9
+KILLS = sized(9, tiny=1)
 # Longer than a restarted node takes to catch up.
 SETTLE_SECONDS = 6
 START = messages.CreateProcessInstanceRequest(bpmnProcessId="waiting", version=-1)

@@ -17,12 +17,15 @@ from tools.bench.engine_inside.load import run_callers, work
 from tools.bench.engine_inside.measuring import ROUNDS, WARM_UP_SECONDS
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.running_node import LOG_SERVER, NODE, RunningNode
+from tools.bench.support.sizes import sized
 
-CALLERS = 64
+CALLERS = sized(64, tiny=8)
 CLIENTS = "clients"
 ENGINE = NODE, LOG_SERVER
 _VIEW_SECONDS = 300
-_IDLE_SECONDS = 4
+# A tiny load may cost less than the error of its idle CPU, and leave nothing to divide by.
+_IDLE_SHARE = sized(1, tiny=0)
+_IDLE_SECONDS = sized(4, tiny=0.5)
 
 # The CPU seconds of processes, by role and node.
 CpuTimes = dict[tuple[str, int], float]
@@ -97,7 +100,7 @@ def settle(nodes: list[RunningNode]) -> None:
     """
     compare([(nodes, Load())], WARM_UP_SECONDS, rounds=0)
     deadline = time.monotonic() + _VIEW_SECONDS
-    while any(node.awaits_view_check for node in nodes):
+    while any(node.awaits_view_check for node in sized(nodes, tiny=[])):
         if time.monotonic() > deadline:
             raise RuntimeError("The views have not checked their files. The machine may be too busy.")
         time.sleep(1)
@@ -113,7 +116,11 @@ def measure_idle(*clusters: list[RunningNode]) -> list[CpuTimes]:
     readings = [_read_cpu(nodes) for nodes in clusters]
     time.sleep(_IDLE_SECONDS)
     return [
-        {key: (it - before[key]) / _IDLE_SECONDS for key, it in _read_cpu(nodes).items() if key[0] in ENGINE}
+        {
+            key: _IDLE_SHARE * (it - before[key]) / _IDLE_SECONDS
+            for key, it in _read_cpu(nodes).items()
+            if key[0] in ENGINE
+        }
         for nodes, before in zip(clusters, readings, strict=True)
     ]
 

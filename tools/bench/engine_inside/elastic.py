@@ -178,7 +178,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmark.elastic", description=__doc__)
     parser.add_argument("program", help="the flowplane-engine of a release")
     parser.add_argument("baseline", help="that of the earlier release")
-    parser.add_argument("--seconds", type=float, default=8, help="orders run 3 times this on each node (%(default)s)")
+    parser.add_argument(
+        "--seconds", type=float, default=sized(8, tiny=1.5), help="orders run 3 times this on each node (%(default)s)"
+    )
     names = ["wakes", "doze", "timers", "busy"]
     parser.add_argument("--only", nargs="+", choices=names, default=names, help="the parts to measure")
     options = parser.parse_args()

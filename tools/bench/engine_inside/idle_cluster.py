@@ -17,16 +17,17 @@ from pyzeebe.proto import gateway_pb2 as messages
 from tools.bench.engine_inside.cluster import NODES, START, time_outage
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.models import model
-from tools.bench.engine_inside.processes import read_cpu_clocks
+from tools.bench.engine_inside.processes import has_name, read_cpu_clocks
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import START_SECONDS, RunningNode
+from tools.bench.support.sizes import sized
 
-PAIRS = 3
-KILL_PAIRS = 5
+PAIRS = sized(3, tiny=1)
+KILL_PAIRS = sized(5, tiny=1)
 # The rarest regular check comes once in this time.
-ROUND_SECONDS = 30
+ROUND_SECONDS = sized(30, tiny=1)
 # A new view checks its files after 30 s.
-REST_SECONDS = 50
+REST_SECONDS = sized(50, tiny=1)
 _LOAD_SECONDS = 2
 _PAUSE_BETWEEN_STARTS_SECONDS = 0.05
 
@@ -37,12 +38,15 @@ def compare_idle_clusters(template: RunningNode, baseline: RunningNode) -> list[
         clusters = [(nodes, _start_on_first_partition(nodes[0])) for nodes in (own, earlier)]
         _wait_for_views([*own, *earlier])
         time.sleep(REST_SECONDS)
+        before = _read_clocks(own)
         shares = [[_measure_share(nodes) for nodes, _ in clusters] for _ in range(PAIRS)]
+        of_log_servers, of_all = (now - then for now, then in zip(_read_clocks(own), before, strict=True))
         from_idle = [_time_failover(nodes, key, nodes[0].find_leader()) for nodes, key in clusters]
         outages = [[_time_failover_under_load(nodes, key) for nodes, key in clusters] for _ in range(KILL_PAIRS)]
     share, earlier_share = map(median, zip(*shares, strict=True))
     outage, earlier_outage = map(median, zip(*outages, strict=True))
     of_share = f"{share:.2%} of a core against {earlier_share:.2%}; all processes; medians of {PAIRS} interleaved pairs"
+    of_share += f"; the log servers take {of_log_servers / of_all:.0%} of it"
     of_outage = (
         f"against {earlier_outage:.2f} s, to which the goal adds the time between two heartbeats; "
         f"medians of {KILL_PAIRS} interleaved pairs"
@@ -68,6 +72,12 @@ def _wait_for_views(nodes: list[RunningNode]) -> None:
         if time.monotonic() > deadline:
             raise RuntimeError("The views have not started. They have a low priority, so the machine may be too busy.")
         time.sleep(1)
+
+
+def _read_clocks(nodes: list[RunningNode]) -> tuple[float, float]:
+    """Return the CPU seconds of the log servers, and those of all processes."""
+    pids = [pid for node in nodes for pid in node.list_processes()]
+    return read_cpu_clocks([pid for pid in pids if has_name(pid, "nats-server")]), read_cpu_clocks(pids)
 
 
 def _measure_share(nodes: list[RunningNode]) -> float:

@@ -26,6 +26,7 @@ from tools.bench.engine_inside.models import model
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
 _CONCURRENT = 10
 _PER_SECOND = 30
@@ -138,7 +139,7 @@ def _prepare(nodes: list[RunningNode], job_type: str, case: Case, seconds: int) 
 
 def _count_most(times: list[int] | list[float], period: int) -> int:
     ordered = sorted(times)
-    return max(bisect_left(ordered, first + period) - index for index, first in enumerate(ordered))
+    return max((bisect_left(ordered, first + period) - index for index, first in enumerate(ordered)), default=0)
 
 
 def measure(runner: asyncio.Runner, nodes: list[RunningNode], job_type: str, case: Case, seconds: int) -> list[Figure]:
@@ -170,7 +171,7 @@ def measure(runner: asyncio.Runner, nodes: list[RunningNode], job_type: str, cas
 def main() -> None:
     """Measure all cases, and print the table."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=int, default=20, help="the length of each case")
+    parser.add_argument("--seconds", type=int, default=sized(20, tiny=2), help="the length of each case")
     seconds = parser.parse_args().seconds
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n")
     figures = []

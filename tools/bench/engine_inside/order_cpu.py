@@ -7,10 +7,11 @@ from argparse import Namespace
 from tools.bench.engine_inside.costs import ENGINE, Load, compare
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
 _OPTIONS = ("--partitions", "2", "--view", "no")
 # Many short rounds even out a machine whose speed drifts.
-_PAIRS = 20
+_PAIRS = sized(20, tiny=5)
 _CASES = (
     ("an order's CPU against the last release", Load(), 1.03),
     ("the same with a message and its deadline", Load(has_message=True, has_deadline=True), 1.1),

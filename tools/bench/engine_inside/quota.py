@@ -14,21 +14,21 @@ from tools.bench.engine_inside.costs import CALLERS, ENGINE, Cost, Load, compare
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import VIEW, RunningNode
+from tools.bench.support.sizes import sized
 
-CORES = 0.2
+CORES = sized(0.2, tiny=1)
 NO_QUOTAS = "Scaling under a CPU quota was not measured: it needs a writable cpu controller of cgroup v1.\n"
 # With the default of 100 ms, an append would mostly wait for another node's next period.
 _PERIOD_MICROSECONDS = 20_000
 
 
-def measure_quota(template: RunningNode, options: Namespace) -> list[Figure]:
+def measure_quota(template: RunningNode, options: Namespace) -> Iterator[Figure]:
     """Compare the rates of three and five nodes with that of one."""
     if (parent := find_own_group()) is None:
         print(NO_QUOTAS)
-        return []
-    figures = []
+        return
     for which, view in (("without", "no"), ("with", "yes")):
-        for size in (3, 5):
+        for size in sized([3, 5], tiny=[3]):
             with _limited(template, 1, view, parent) as single, _limited(template, size, view, parent) as nodes:
                 one, cost = compare([(single, Load()), (nodes, Load(size * CALLERS))], options.seconds)
             method = (
@@ -36,8 +36,7 @@ def measure_quota(template: RunningNode, options: Namespace) -> list[Figure]:
                 f"{find_use(one, CORES):.0%} of the quota; {CALLERS} callers a node"
             )
             what = f"rate of {size} nodes with {CORES} cores each, {which} the view"
-            figures.append(Figure(what, cost.rate / one.rate, None, "x", method))
-    return figures
+            yield Figure(what, cost.rate / one.rate, None, "x", method)
 
 
 def find_use(cost: Cost, cores: float) -> float:

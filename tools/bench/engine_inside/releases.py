@@ -22,13 +22,14 @@ from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.engine_inside.view.beside_release import compare_views
 from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
 CALLERS = 64
 # Each round ends with a wait for the monitor, which would hide a difference between short rounds.
-INTAKE_PAIRS = 4
+INTAKE_PAIRS = sized(4, tiny=1)
 EVENTS_PER_INSTANCE = 10
-MEMORY_PAIRS = 3
-IDLE_SECONDS = 5
+MEMORY_PAIRS = sized(3, tiny=1)
+IDLE_SECONDS = sized(5, tiny=1)
 
 
 def compare_intake(node: RunningNode, baseline: RunningNode, event_count: int) -> Figure:
@@ -128,9 +129,6 @@ def _compare_single_nodes(options: argparse.Namespace, folder: Path, parts: Part
             with parts.measuring("intake"):
                 figures.append(compare_intake(node, baseline, options.events))
         figures.append(compare_orders(node, baseline, options.seconds))
-    if not options.only:
-        with parts.measuring("a backup"):
-            figures.append(measure_backup(options.program, folder, options.events))
     return figures
 
 
@@ -139,10 +137,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmark.releases", description=__doc__)
     parser.add_argument("program", help="the flowplane-engine of a release")
     parser.add_argument("baseline", help="that of the earlier release")
-    parser.add_argument("--events", type=int, default=150_000, help="how many each node gets (%(default)s)")
-    parser.add_argument("--seconds", type=float, default=8, help="orders run 3 times this on each node (%(default)s)")
     parser.add_argument(
-        "--only", choices=["costs", "idle"], help="costs: an order's CPU and a node's memory; idle: three idle nodes"
+        "--events", type=int, default=sized(150_000, tiny=1000), help="how many each node gets (%(default)s)"
+    )
+    parser.add_argument(
+        "--seconds", type=float, default=sized(8, tiny=0.5), help="orders run 3 times this on each node (%(default)s)"
+    )
+    parser.add_argument(
+        "--only",
+        choices=["costs", "backup", "idle"],
+        help="costs: an order's CPU and a node's memory; backup: a backup's upload; idle: three idle nodes",
     )
     options = parser.parse_args()
     if options.events < 100 * EVENTS_PER_INSTANCE or options.seconds <= 0:
@@ -151,9 +155,12 @@ def main() -> None:
     with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
         figures = []
         parts = Parts()
-        if options.only != "idle":
+        if options.only in (None, "costs"):
             figures += _compare_single_nodes(options, Path(folder), parts)
-        if options.only != "costs":
+        if options.only in (None, "backup"):
+            with parts.measuring("a backup"):
+                figures.append(measure_backup(options.program, Path(folder), options.events))
+        if options.only in (None, "idle"):
             template = RunningNode([options.program], Path(folder, "cluster"))
             with parts.measuring("idle clusters"):
                 figures += compare_idle_clusters(template, RunningNode([options.baseline], Path(folder, "earlier")))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from argparse import Namespace
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from tools.bench.engine_inside.costs import (
@@ -47,11 +48,10 @@ CASES = {
 }
 
 
-def measure_scaling(template: RunningNode, options: Namespace) -> list[Figure]:
-    """Print the CPU by role of each chosen case, and return its ratios."""
+def measure_scaling(template: RunningNode, options: Namespace) -> Iterator[Figure]:
+    """Print the CPU by role of each chosen case, and yield its ratios."""
     print(f"CPU of each process in ms, less its idle CPU, and appends, for an order:\n\n| {' | '.join(_COLUMNS)} |")
     print("|---" * len(_COLUMNS) + "|")
-    figures: list[Figure] = []
     costs: list[Cost] = []
     for name in options.cases:
         case = CASES[name]
@@ -63,13 +63,13 @@ def measure_scaling(template: RunningNode, options: Namespace) -> list[Figure]:
         _print_row("its baseline", 1, CALLERS, one, single_idle)
         # Heartbeats go by the clock, so their share would grow with the number of nodes on this machine's cores.
         one, cost = one.without(single_idle), cost.without(idle)
-        figures += list_figures(name, cost, one)
+        yield from list_figures(name, cost, one)
         costs += one, cost
     print()
     share = max(it.cpu[CLIENTS, 0] / it.seconds for it in costs)
     ratio = max(it.sum_ms(CLIENTS) / max(it.list_ms(NODE)) for it in costs)
     method = f"in the worst case; it used at most {share:.0%} of a core"
-    return [*figures, Figure("the load generator's CPU beside the busiest node's", ratio, 1, "x", method)]
+    yield Figure("the load generator's CPU beside the busiest node's", ratio, 1, "x", method)
 
 
 def list_figures(name: str, cost: Cost, one: Cost) -> list[Figure]:

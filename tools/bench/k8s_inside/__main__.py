@@ -26,6 +26,7 @@ from tools.bench.k8s_sides.peers import (
 from tools.bench.k8s_sides.product import (
     Product,
 )
+from tools.bench.support.parts import Parts
 
 
 def main() -> None:
@@ -40,8 +41,10 @@ def main() -> None:
     apis = [k8s_product.unthrottled_api(plane / "admin.kubeconfig") for plane in planes(testbed_home())]
     product = Product(audit, apis, Path(os.environ["BENCH_LOGS"]), options.workers)
     write_template(k8s_product.region_settings(), domain, folder / "template.json")
+    parts = Parts()
     with product.running():
-        FIGURES[figure](BenchContext(options, product, audit, folder, domain))
+        FIGURES[figure](BenchContext(options, product, audit, folder, domain, parts))
+    parts.exit_if_failed()
 
 
 FIGURES: Mapping[str, Callable[[BenchContext], None]] = {

@@ -41,10 +41,11 @@ from tools.bench.support.pairs import (
     percentile,
     ratio_of,
 )
+from tools.bench.support.sizes import sized
 
 # Helm takes half a second per tenant, and this many are enough to measure its rate.
-HELM_BLOCK = 8
-PROBES = 20
+HELM_BLOCK = sized(8, tiny=1)
+PROBES = sized(20, tiny=2)
 
 
 def burst(context: BenchContext) -> None:
@@ -79,9 +80,10 @@ def burst(context: BenchContext) -> None:
                 product, counted(helm.name, lambda: helm.provision(HELM_BLOCK))
             ),
         }
-        for side in sides.values():
-            side()
-        _show_sides(interleaved(sides, options.pairs), options)
+        with context.parts.measuring("bursts side by side"):
+            for side in sides.values():
+                side()
+            _show_sides(interleaved(sides, options.pairs), options)
     finally:
         kopf.stop()
     _show_burst(context, run_when_idle(product, lambda: product.provision(options.tenants), pause=False))

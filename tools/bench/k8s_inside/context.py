@@ -18,6 +18,7 @@ from tools.bench.k8s_sides.peers import (
 from tools.bench.k8s_sides.product import (
     Product,
 )
+from tools.bench.support.parts import Parts
 
 
 @dataclass
@@ -29,6 +30,7 @@ class BenchContext:
     audit: AuditLog
     folder: Path
     domain: str
+    parts: Parts
 
     @property
     def template(self) -> Path:

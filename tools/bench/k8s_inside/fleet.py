@@ -57,19 +57,20 @@ from tools.bench.support.formatting import (
     judge_at_most,
 )
 from tools.bench.support.pairs import percentile
+from tools.bench.support.sizes import sized
 
 VOLUME = Kind("PersistentVolume", "persistentvolumes", "v1", is_namespaced=False)
 # A fleet grows in blocks of this size, so that each block converges within the timeout.
 GROWTH = 500
 DELETED = 100
-DRIFTS = 100
+DRIFTS = sized(100, tiny=4)
 # The objects to delete or edit: name, kind, the part to compare, and the edit.
 DRIFTING: tuple[tuple[str, Kind, Callable[[Object], object], Object], ...] = (
     ("gateway", SERVICE, lambda item: item["spec"]["selector"], {"spec": {"selector": {"nobody": "here"}}}),
     ("token-keys", CONFIG_MAP, lambda item: item["data"], {"data": {"certs": "{}"}}),
 )
 # The number of single creations that are timed at each fleet size.
-EXTRA_TENANTS = 9
+EXTRA_TENANTS = sized(9, tiny=1)
 
 
 def fleet(context: BenchContext) -> None:
@@ -77,23 +78,31 @@ def fleet(context: BenchContext) -> None:
     product, options = context.product, context.options
     sizes = [*(step for step in sorted(options.steps) if step < options.tenants), options.tenants]
     results, creations = [], []
-    for size in sizes:
-        while (missing := size - len(product.tenants)) > 0:
-            product.provision(min(missing, GROWTH))
-            product.await_idle()
-        results.append(_idle(context))
-        # Print immediately: the run may be stopped before a large fleet is finished.
-        counted = Counter(f"{request.verb} {request.kind}" for request in results[-1].requests)
-        print(f"At {size}: {format_counts(counted)}.", flush=True)
-        creations.append(
-            [run_when_idle(product, lambda: product.provision(1), pause=False).seconds for _ in range(EXTRA_TENANTS)]
-        )
-    _show_idle(sizes, results, creations, options)
+    with context.parts.measuring("idle fleets"):
+        for size in sizes:
+            while (missing := size - len(product.tenants)) > 0:
+                product.provision(min(missing, GROWTH))
+                product.await_idle()
+            results.append(_idle(context))
+            # Print immediately: the run may be stopped before a large fleet is finished.
+            counted = Counter(f"{request.verb} {request.kind}" for request in results[-1].requests)
+            print(f"At {size}: {format_counts(counted)}.", flush=True)
+            creations.append(
+                [
+                    run_when_idle(product, lambda: product.provision(1), pause=False).seconds
+                    for _ in range(EXTRA_TENANTS)
+                ]
+            )
+    if finished := len(creations):
+        _show_idle(sizes[:finished], results[:finished], creations, options)
     if options.regions > 1:
         return
-    _show_drift(context)
-    _show_cold_start(context)
-    _show_deletion(context)
+    with context.parts.measuring("drift"):
+        _show_drift(context)
+    with context.parts.measuring("a cold start"):
+        _show_cold_start(context)
+    with context.parts.measuring("deletions"):
+        _show_deletion(context)
 
 
 @dataclass
@@ -110,7 +119,7 @@ class IdleSample:
 def _idle(context: BenchContext) -> IdleSample:
     product, seconds = context.product, context.options.minutes * 60
     # The region record keeps being rewritten until the last change is this old.
-    time.sleep(LONGEST_TRANSACTION.total_seconds() + REGION_RECORD_EVERY_SECONDS + TICK_SECONDS)
+    time.sleep(sized(LONGEST_TRANSACTION.total_seconds() + REGION_RECORD_EVERY_SECONDS + TICK_SECONDS, tiny=0))
     offset, before = context.audit.offset(), product.costs()
     with _statements() as counted:
         time.sleep(seconds)

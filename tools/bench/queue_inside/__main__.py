@@ -25,12 +25,15 @@ from tools.bench.queue_region import (
 from tools.bench.support.formatting import (
     describe_machine,
 )
+from tools.bench.support.parts import Parts
+from tools.bench.support.sizes import sized
 
 
 def main() -> int:
     """Start the workers, run the selected measurements, print the results and stop the workers."""
     options = _arguments()
     logging.getLogger("procrastinate").setLevel(logging.WARNING)  # otherwise every submitted job logs a line
+    parts = Parts()
     make_regions()
     database = SyncPsycopgConnector(conninfo=os.environ[queue_peers.DATABASE_VARIABLE])
     with queue_peers.jobs.replace_connector(database) as app, app.open():
@@ -39,12 +42,17 @@ def main() -> int:
             _show_conditions()
             _warm_up(app)
             if options.only in ("", "latency"):
-                latency(options.probes)
+                with parts.measuring("latency"):
+                    latency(options.probes)
             if options.only in ("", "throughput"):
-                counts(workers, app)
-                throughput(workers, app, options.rounds, options.scale)
+                with parts.measuring("statements"):
+                    counts(workers, app)
+                with parts.measuring("throughput"):
+                    throughput(workers, app, options.rounds, options.scale)
             if options.only in ("", "fairness"):
-                fairness(workers, options.backlog, options.fairness_probes)
+                with parts.measuring("fairness"):
+                    fairness(workers, options.backlog, options.fairness_probes)
+    parts.exit_if_failed()
     return 0
 
 
@@ -69,11 +77,13 @@ def _show_conditions() -> None:
 
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tools.bench.queue")
-    parser.add_argument("--rounds", type=int, default=9)
-    parser.add_argument("--scale", type=float, default=1.0, help="round size factor; below 1 only for smoke tests")
-    parser.add_argument("--probes", type=int, default=200, help="number of latency probes")
-    parser.add_argument("--backlog", type=int, default=1000)
-    parser.add_argument("--fairness-probes", type=int, default=40)
+    parser.add_argument("--rounds", type=int, default=sized(9, tiny=1))
+    parser.add_argument(
+        "--scale", type=float, default=sized(1.0, tiny=0.01), help="round size factor; below 1 only for smoke tests"
+    )
+    parser.add_argument("--probes", type=int, default=sized(200, tiny=2), help="number of latency probes")
+    parser.add_argument("--backlog", type=int, default=sized(1000, tiny=20))
+    parser.add_argument("--fairness-probes", type=int, default=sized(40, tiny=1))
     parser.add_argument("--only", choices=["", "latency", "throughput", "fairness"], default="")
     return parser.parse_args()
 

@@ -11,10 +11,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
 
-RESAMPLES = 10_000
+from tools.bench.support.sizes import sized
+
+RESAMPLES = sized(10_000, tiny=100)
 # A round is retried, up to `MAX_TRIES` times in all, if tasks waited for a CPU for more than this share of its time.
 MAX_STALLED = 0.25
-MAX_TRIES = 3
+MAX_TRIES = sized(3, tiny=1)
 
 _Figure = TypeVar("_Figure")
 

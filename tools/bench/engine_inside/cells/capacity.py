@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from argparse import Namespace
+from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
@@ -13,15 +14,16 @@ from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.quota import NO_QUOTAS, find_own_group, find_use, limiting
 from tools.bench.engine_inside.running_cluster import LOG_SERVERS, grown_cluster, running_cluster
 from tools.bench.engine_inside.running_node import VIEW, RunningNode
+from tools.bench.support.sizes import sized
 
 _ROLES = (*ENGINE, VIEW)
 # Eight cells and their clients must fit on two cores with room to spare.
-_CORES_OF_A_CELL = 0.1
+_CORES_OF_A_CELL = sized(0.1, tiny=1)
 # Within its quota, a cell needs seconds for its callers' last orders. In a short round, the others would wait for it.
 _LONGER_ROUNDS = 3
 # In this time, leaders return to their nodes, and the locks of abandoned jobs expire.
 _RECOVERY_SECONDS = 70
-_OBSERVED_GOALS = {2: None, 4: None, 8: 7.0}
+_OBSERVED_GOALS: dict[int, float | None] = sized({2: None, 4: None, 8: 7.0}, tiny={2: None})
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,20 +45,19 @@ _OF_FOUR_CELLS = (
 _GROWN = CellCase("1 cell grown to 2", Load(), 1.9)
 
 
-def measure_derived(template: RunningNode, options: Namespace) -> list[Figure]:
+def measure_derived(template: RunningNode, options: Namespace) -> Iterator[Figure]:
     """Compare four cells of three nodes, and a cluster that has grown to two such cells, with one."""
-    figures = []
     size = LOG_SERVERS
+    cells = sized(4, tiny=2)
     with running_cluster(template, size, size) as one:
-        with running_cluster(template, 4 * size, 4 * size, cells=4) as four:
+        with running_cluster(template, cells * size, cells * size, cells=cells) as four:
             settle(one)
             settle(four)
             for case in _OF_FOUR_CELLS:
-                figures += _measure_case(case, four, one, options.seconds)
+                yield from _measure_case(case, four, one, options.seconds)
         with grown_cluster(template, settle) as grown:
             settle(grown)
-            figures += _measure_case(_GROWN, grown, one, options.seconds)
-    return figures
+            yield from _measure_case(_GROWN, grown, one, options.seconds)
 
 
 def _measure_case(case: CellCase, cells: list[RunningNode], one: list[RunningNode], seconds: float) -> list[Figure]:

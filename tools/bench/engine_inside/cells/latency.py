@@ -23,13 +23,14 @@ from tools.bench.engine_inside.load import make_start
 from tools.bench.engine_inside.models import ORDER, VARIABLES
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
 # The numbers of nodes and cells.
 _SHAPES = {"1 node": (1, 1), "3 nodes": (3, 1), "2 cells of 1 node": (2, 2)}
 _COMMANDS = 1 + len(ORDER)
 _RECORD = bytes(300)
-_ROUNDS = 4
-_REPETITIONS = 100
+_ROUNDS = sized(4, tiny=1)
+_REPETITIONS = sized(100, tiny=3)
 _APPEND = "append"
 _EMPTY_CALL = "empty call"
 

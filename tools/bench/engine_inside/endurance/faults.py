@@ -11,8 +11,9 @@ from functools import partial
 
 from tools.bench.engine_inside.processes import has_name
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
-_OUTAGE_SECONDS = 15
+_OUTAGE_SECONDS = sized(15, tiny=1)
 
 
 class MissingProcess(Exception):

@@ -16,6 +16,7 @@ from tools.bench.engine_inside.clients import CallFailed, LightClient
 from tools.bench.engine_inside.endurance.ledger import Ledger
 from tools.bench.engine_inside.models import MESSAGE, ORDER, ORDER_ID, VARIABLES, model
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
 _PROCESS = "order"
 _CALL_SECONDS = 30
@@ -31,7 +32,7 @@ _CALLERS = 64
 # With far more, as a fixed number would be on a slow machine, hardly any order finishes during the measurement.
 _SATURATING_SECONDS = 5
 _MIN_SATURATING_ORDERS = 100
-_WARM_UP_ROUNDS = 5
+_WARM_UP_ROUNDS = sized(5, tiny=0)
 # This fills the log and the history within the first quarter of an hour. Until they are full, they rightly grow.
 _MIN_BYTES_PER_SECOND = 120_000
 _PLAIN_ORDER_BYTES = 1_000

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from array import array
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing
 from http.client import HTTPException
 from itertools import count, cycle, pairwise
@@ -20,6 +20,7 @@ from tools.bench.engine_inside.events.client import ViewClient
 from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.processes import count_open_files, proportional_memory_mb
 from tools.bench.engine_inside.running_node import RunningNode, measure_folder_mb
+from tools.bench.support.parts import Parts
 
 _SAMPLE_SECONDS = 3
 _ROWS = 30
@@ -41,19 +42,28 @@ class Run:
         self._missed_faults: list[str] = []
         self._began_at = time.monotonic()
 
-    async def hold(self, rate: float, seconds: float, fault_seconds: float) -> list[Figure]:
+    async def hold(self, rate: float, seconds: float, fault_seconds: float, parts: Parts) -> list[Figure]:
         """Print a table while the load lasts, wait for the last orders, and return the results."""
+
+        async def run_part(name: str, work: Awaitable[None]) -> None:
+            with parts.measuring(name):
+                await work
+
         print(HEADER)
         await asyncio.gather(
             self._orders.hold_rate(rate, seconds),
-            self._measure(seconds),
-            self._disturb(seconds, fault_seconds),
+            run_part("samples", self._measure(seconds)),
+            run_part("faults and backups", self._disturb(seconds, fault_seconds)),
         )
         deadline = time.monotonic() + _DRAIN_SECONDS
         while self._orders.ledger.unfinished and time.monotonic() < deadline:
             await asyncio.sleep(1)
-        await asyncio.to_thread(self._backups.check_newest, self._nodes[0])
-        return [*self._judge_work(rate * seconds), *compare_quarters(self._samples, seconds), *self._judge_trimming()]
+        with parts.measuring("the last backup"):
+            await asyncio.to_thread(self._backups.check_newest, self._nodes[0])
+        figures = [*self._judge_work(rate * seconds), *compare_quarters(self._samples, seconds)]
+        with parts.measuring("trimming"):
+            figures += self._judge_trimming()
+        return figures
 
     @property
     def _elapsed(self) -> float:
@@ -130,7 +140,7 @@ class Run:
             f"and {ledger.forgotten_completions} completed jobs came again"
         )
         accepted = min(100, 100 * ledger.acknowledged / offered)
-        answered = 100 * sum(it.search_seconds is not None for it in self._samples) / len(self._samples)
+        answered = 100 * sum(it.search_seconds is not None for it in self._samples) / max(len(self._samples), 1)
         failures = self._backups.failures
         backups = "; ".join([f"{self._backups.attempts} backups, and a download of the last", *failures])
         return [

@@ -22,8 +22,9 @@ from tools.bench.engine_inside.peers.servers import Server, running_postgres, se
 from tools.bench.engine_inside.processes import free_port
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
-WARM_UP_ORDERS = 10_000
+WARM_UP_ORDERS = sized(10_000, tiny=0)
 HEAP_MEGABYTES = 1024
 SETTINGS = {
     "server.tomcat.max-keep-alive-requests": "-1",

@@ -21,12 +21,13 @@ from tools.bench.engine_inside.peers.servers import Server, running_postgres, ru
 from tools.bench.engine_inside.processes import cpu_seconds, process_tree
 from tools.bench.engine_inside.running_cluster import running_cluster
 from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.support.sizes import sized
 
 OWN = {"Flowplane with grpc.aio": Load(has_stock_client=True), "Flowplane with the light client": Load()}
 DBOS_CALLERS = 8
 TEMPORAL_CALLERS = 16
 # Java compiles its hot code meanwhile.
-OPERATON_WARM_UP_ORDERS = 1_500
+OPERATON_WARM_UP_ORDERS = sized(1_500, tiny=0)
 
 
 def measure_peers(template: RunningNode, options: Namespace) -> list[Figure]:

@@ -13,16 +13,17 @@ from tools.bench.engine_inside.figures import Figure
 from tools.bench.engine_inside.measuring import MAX_COST_RATIO, run_round, start_instances, workers
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.processes import cpu_seconds
+from tools.bench.support.sizes import sized
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from tools.bench.engine_inside.running_node import RunningNode
 
-PAIRS = 3
+PAIRS = sized(3, tiny=1)
 CALLERS = 64
-ROUND_SECONDS = 4
-LONG_ORDERS = 2500
+ROUND_SECONDS = sized(4, tiny=1)
+LONG_ORDERS = sized(2500, tiny=100)
 _POLL_SECONDS = 0.3
 
 
