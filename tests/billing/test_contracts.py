@@ -130,7 +130,8 @@ def test_each_address_gets_the_pdf_once(invoice, mailoutbox):
     assert sorted(it.to for it in mailoutbox) == [["archive@example.com"], ["payables@example.com"]]
     for sent in mailoutbox:
         ((name, content, media_type),) = sent.attachments
-        assert (name, media_type) == ("INV-000001.pdf", "application/pdf")
+        assert name == "INV-000001.pdf"
+        assert media_type == "application/pdf"
         assert "€285.83" in PdfReader(BytesIO(content)).pages[0].extract_text()
 
 

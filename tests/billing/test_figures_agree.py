@@ -98,7 +98,10 @@ def check_month(console, rest, site, period):
     assert sum_column(rest.get(f"/api/v1/billing/usage/focus.csv?month={period}"), "BilledCost") == net
 
     total, doubtful, written_off, *by_region = find_cents(text_of(site, f"{reverse('admin:revenue')}?month={period}"))
-    assert (total, doubtful, written_off, len(by_region)) == (net, 0, 0, 2)
+    assert total == net
+    assert doubtful == 0
+    assert written_off == 0
+    assert len(by_region) == 2
     assert sum(by_region) == net
     return usage
 
@@ -141,7 +144,8 @@ def test_revenue_is_less_credit_notes_and_margin_less_costs(site, period):
     html = text_of(site, f"{reverse('admin:revenue')}?month={period}")
 
     total, doubtful, written_off, local, cost, margin, north = find_cents(html)
-    assert (doubtful, written_off) == (0, 0)
+    assert doubtful == 0
+    assert written_off == 0
     assert total == local + north == invoice.net - 1001
     seconds = (period.until - period.since).total_seconds()
     assert cost == 500 + round(640 * (seconds - 77_777 - 333_331) / seconds)

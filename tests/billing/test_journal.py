@@ -105,7 +105,8 @@ def test_the_table_adds_up_and_has_no_formula(robot, site):
 
     rows = list(csv.DictReader(content.decode("utf-8-sig").splitlines()))
     assert sum(Decimal(row["Amount"]) for row in rows) == Decimal("128.24")
-    assert (rows[0]["Buyer"], rows[0]["Corrects"]) == ("'=Acorn", "INV-000001")
+    assert rows[0]["Buyer"] == "'=Acorn"
+    assert rows[0]["Corrects"] == "INV-000001"
     assert content == site.get(reverse("admin:journal_csv"), {"month": ISSUED}).content
 
 
@@ -118,7 +119,9 @@ def test_later_changes_leave_a_past_month_as_it_was(robot, domestic):
 
     assert robot.get(f"{JOURNAL}/csv").content == before
     (totals,) = sum_journal(Period.at(now)).totals
-    assert (totals.opening_balance, totals.paid, totals.closing_balance) == (12_824, -20_000, 32_824)
+    assert totals.opening_balance == 12_824
+    assert totals.paid == -20_000
+    assert totals.closing_balance == 32_824
     assert [(it.kind, it.document.number, it.amount) for it in list_entries(Period.at(now))] == [
         ("credit_note", "CN-000002", -32_824),
         ("invoice", "INV-000003", 32_824),
@@ -142,7 +145,8 @@ def test_the_list_of_invoices_has_a_months_buyers_and_payments(robot, birch):
 
     (item,) = robot.get("/api/v1/operator/invoices", {"month": USED, "organization_id": birch.pk}).json()["items"]
 
-    assert (item["buyer"]["vat_id"], item["payments"][0]["method"]) == ("FR40303265045", "write_off")
+    assert item["buyer"]["vat_id"] == "FR40303265045"
+    assert item["payments"][0]["method"] == "write_off"
 
 
 def test_the_site_has_a_months_xml(site):

@@ -23,7 +23,8 @@ def test_the_source_gets_only_its_own_credentials(server, monkeypatch, variables
     with closing(Source(server.url)) as source, pytest.raises(errors.NotAuthenticated, match="FLOWPLANE_SOURCE_USER"):
         source.read("task")
 
-    assert (server.seen[0].path, server.seen[0].headers["Authorization"]) == ("/engine-rest/task", header)
+    assert server.seen[0].path == "/engine-rest/task"
+    assert server.seen[0].headers["Authorization"] == header
 
 
 def test_a_redirect_of_the_source_is_not_followed(server):

@@ -82,7 +82,8 @@ def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(
     assert orders.operations.get(actor_label=operator.email).state == "succeeded"
     assert "Ticket &lt;7&gt;" in browser(alice).get("/audit").text
     sent = mail.render(OutgoingMail.objects.exclude(kind="closure").get())
-    assert (sent.address, sent.subject) == (alice.user.email, f"An operator {action.sentence} “{row.name}”")
+    assert sent.address == alice.user.email
+    assert sent.subject == f"An operator {action.sentence} “{row.name}”"
     assert "Reason: Ticket <7>" in sent.body
     is_revoked = Credential.objects.get(pk=credential.pk).revoked_at is not None
     assert is_revoked is (reloaded(orders).audience.token_version == 2) is ("revoke" in action.name)
@@ -117,7 +118,8 @@ def test_an_action_on_a_customer_is_previewed_then_applies_at_once_and_tells_the
     assert url in site.get(page_of(row)).text
     assert "Give a reason" in site.post(url, {"reason": "\u200b", "plan": "free"}).text
     preview = site.post(url, {"reason": "Ticket <7>", "plan": "free"})
-    assert (fingerprint_rows(acorn), OutgoingMail.objects.count()) == (before, 0)
+    assert fingerprint_rows(acorn) == before
+    assert OutgoingMail.objects.count() == 0
     assert read_standing(acorn, cluster)[fact] == old
 
     assert confirm(site, url, preview).status_code == 302
@@ -127,7 +129,8 @@ def test_an_action_on_a_customer_is_previewed_then_applies_at_once_and_tells_the
     assert AuditEvent.objects.get(action=action.audit_action).actor_label == operator.email
     assert "Ticket &lt;7&gt;" in browser(alice).get("/audit").text
     sent = mail.render(OutgoingMail.objects.get())
-    assert (sent.address, sent.subject) == (alice.user.email, f"An operator {action.sentence} “{row.name}”")
+    assert sent.address == alice.user.email
+    assert sent.subject == f"An operator {action.sentence} “{row.name}”"
     assert "Reason: Ticket <7>" in sent.body
 
 

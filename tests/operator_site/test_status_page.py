@@ -96,7 +96,8 @@ def test_only_a_connection_tells_of_an_unreachable_region(fleet, settings, refus
     assert measure() == "outage unknown"
     asked = []
     monkeypatch.setattr(edges, "find_client_failure", lambda address, *_: asked.append(address))
-    assert (measure(), len(asked)) == ("operational unknown", edges.PROBES_PER_REGION)
+    assert measure() == "operational unknown"
+    assert len(asked) == edges.PROBES_PER_REGION
 
 
 @pytest.mark.parametrize("setting", ["INTERNAL_EDGES", "EDGE_HEALTH"])

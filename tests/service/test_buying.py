@@ -112,8 +112,10 @@ def test_a_preview_has_cost_and_limits_and_changes_nothing(market, payer, api, b
 
     preview = api(payer).post(f"{PLAN}?dry_run=true", {"plan": "team"}, format="json").json()
 
-    assert (preview["monthly_before"], preview["monthly_after"]) == (0, 2900 + 730 * 4 + 10)
-    assert (preview["limits_before"]["max_clusters"], preview["limits_after"]["max_clusters"]) == (2, 10)
+    assert preview["monthly_before"] == 0
+    assert preview["monthly_after"] == 2900 + 730 * 4 + 10
+    assert preview["limits_before"]["max_clusters"] == 2
+    assert preview["limits_after"]["max_clusters"] == 10
     assert "€58.30" in text_of(browser(payer), "/plan/change?plan=team")
     assert api(payer).get(PLAN).json()["plan"]["slug"] == "free"
 
@@ -252,8 +254,10 @@ def test_accepted_terms_and_a_change_of_plan_are_audited(payer, api, browser, pa
 
     events = AuditEvent.objects.exclude(pk__in=earlier).order_by("action")
     for event, (action, field, change) in zip(events, expected, strict=True):
-        assert (event.action, event.changes[field]) == (action, change)
-        assert (event.organization, event.actor_label) == (payer.organization, payer.user.email)
+        assert event.action == action
+        assert event.changes[field] == change
+        assert event.organization == payer.organization
+        assert event.actor_label == payer.user.email
 
 
 @pytest.mark.parametrize("path", ["/api/v1/billing/card", "/payment/card/remove"])
@@ -264,7 +268,8 @@ def test_the_removal_of_a_card_is_audited(payer, api, browser, path):
     send(path)
 
     event = AuditEvent.objects.get(action="card.removed")
-    assert (event.organization, event.actor_label) == (payer.organization, payer.user.email)
+    assert event.organization == payer.organization
+    assert event.actor_label == payer.user.email
     assert event.changes == {"card": [label, None]}
 
 

@@ -188,7 +188,8 @@ def test_payment_during_the_last_backup_resumes_only_what_ran_before(market, ada
 
     pay_by_new_card(market, ada)
 
-    assert (market.runs(orders), market.runs(paused)) == (True, False)
+    assert market.runs(orders) is True
+    assert market.runs(paused) is False
 
 
 @slow
@@ -332,7 +333,8 @@ def test_payment_lifts_the_suspension_while_the_database_is_stale(market, ada, o
         market.pay_oldest(ada)
         market.tick(30)
 
-    assert (cases.is_needed(), cases.has_work()) == (True, False)
+    assert cases.is_needed() is True
+    assert cases.has_work() is False
     assert not actor_of(ada).is_suspended_for_debt
     assert market.runs(orders)
 
@@ -404,7 +406,8 @@ def test_withheld_billing_details_end_in_a_closure_too(market, ada, orders):
     assert Closure.objects.get().state == "completed"
     assert not OPERATOR_ALERTS["drafts"].select(Invoice.objects.all()).exists()
     february = revenue.overview("2041-02", is_fresh=True)
-    assert (february["total"], february["doubtful"]) == ("€0.00", "€76.13")
+    assert february["total"] == "€0.00"
+    assert february["doubtful"] == "€76.13"
 
 
 def test_a_held_draft_that_is_too_small_to_charge_is_no_debt(market):

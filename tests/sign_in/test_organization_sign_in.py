@@ -51,7 +51,8 @@ def test_the_first_sign_in_joins_and_each_one_updates_the_mapped_groups(corp, al
     assert (member.role, [it.group for it in member.places.all()]) == ("viewer", [sales])
     groups.add_to_group(actor=alice.actor, group_id=manual.pk, membership_id=member.pk)
     page = enter(corp, "renamed@corp.example", subject="1", groups=["L"], signs="response", target="//other.test")
-    assert (signed_in_as(page.client), page["Location"]) == ("renamed@corp.example", "/")
+    assert signed_in_as(page.client) == "renamed@corp.example"
+    assert page["Location"] == "/"
     assert {it.group for it in member.places.all()} == {legal, manual}
     assert "linked to another user" in refusal(corp, "renamed@corp.example", subject="2")
     assert page.client.session.get_expiry_age() <= 12 * 3600

@@ -190,4 +190,5 @@ def test_a_leased_job_leads_to_subscriptions_that_are_counted(client, tmp_path):
     (found,) = client.get_process_definition_message_subscription_statistics(data=query).items
 
     assert found.process_definition_key == job.process_definition_key
-    assert (found.active_subscriptions, found.process_instances_with_active_subscriptions) == (2, 2)
+    assert found.active_subscriptions == 2
+    assert found.process_instances_with_active_subscriptions == 2

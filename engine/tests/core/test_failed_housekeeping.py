@@ -47,7 +47,8 @@ def test_a_document_that_cannot_expire_stays_whole_and_delays_no_timer(tmp_path)
 
         scenario.wait(5)
 
-        assert (scenario.failures, scenario.jobs()) == (["housekeeping"], ["work"])
+        assert scenario.failures == ["housekeeping"]
+        assert scenario.jobs() == ["work"]
         assert state.attachments.read_piece(*document.piece_keys) == b"content"
         mend(scenario.engine)
         scenario.wait(10)
@@ -65,7 +66,8 @@ def test_a_page_that_cannot_be_loaded_delays_no_other_timer(tmp_path, monkeypatc
 
         scenario.wait(5)
 
-        assert (scenario.failures, state.ready_jobs["work"].total) == (["housekeeping"], 1)
+        assert scenario.failures == ["housekeeping"]
+        assert state.ready_jobs["work"].total == 1
         assert str(broken) in find_defects_in([state])[1].work
         monkeypatch.undo()
         scenario.wait(10)
@@ -174,7 +176,8 @@ def test_a_version_that_always_fails_holds_up_only_its_successors_until_it_is_de
     cluster.do(1, "delete_resource", broken.model.key)
     cluster.run(10)
 
-    assert (state.latest["process"].version, state.deferred_requests) == (3, [])
+    assert state.latest["process"].version == 3
+    assert state.deferred_requests == []
 
 
 def test_a_version_that_fails_during_an_upgrade_is_a_problem_until_it_is_deleted():
@@ -188,7 +191,8 @@ def test_a_version_that_fails_during_an_upgrade_is_a_problem_until_it_is_deleted
     cluster.run(30)
 
     defect = find_defects_in([state])[2]
-    assert (defect.work, state.format) == ("version 1 of the process “process”", 1)
+    assert defect.work == "version 1 of the process “process”"
+    assert state.format == 1
     cluster.do(1, "delete_resource", broken.model.key)
     cluster.run()
     assert find_defects_in([state]) == {}

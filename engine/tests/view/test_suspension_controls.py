@@ -42,7 +42,8 @@ def test_a_deletion_takes_the_kept_messages_that_its_preview_has_counted(client,
 
     deleted = post(client, "messages/deletion", name=name, preview_id=preview["preview_id"])
 
-    assert (preview["count"], deleted["count"]) == (3, 3)
+    assert preview["count"] == 3
+    assert deleted["count"] == 3
     for key in keys:
         call(client, f"process-instances/{key}/resumption")
     for order, key in zip("abc", keys, strict=False):

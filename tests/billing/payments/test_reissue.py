@@ -62,8 +62,11 @@ def test_the_new_invoice_has_the_lines_and_the_corrected_details(alice, site, br
     )
 
     second = first.replacements.get()
-    assert (second.number, second.period, second.total) == ("INV-000002", MARCH, first.total)
-    assert (second.buyer["name"], second.buyer["reference"]) == ("Acorn AG", "PO 7")
+    assert second.number == "INV-000002"
+    assert second.period == MARCH
+    assert second.total == first.total
+    assert second.buyer["name"] == "Acorn AG"
+    assert second.buyer["reference"] == "PO 7"
     assert list_lines(second) == list_lines(first)
     assert state_of(first) == ("Credited", 0)
     assert b">INV-000001<" in write_xml(second).content
@@ -146,7 +149,8 @@ def test_a_transfer_with_the_old_number_pays_the_new_invoice(alice):
 
     record_transfer(actor=SYSTEM, invoice_id=first.pk, amount=first.total, reference="INV-000001")
 
-    assert (state_of(first), state_of(second)) == (("Credited", 0), ("Paid", 0))
+    assert state_of(first) == ("Credited", 0)
+    assert state_of(second) == ("Paid", 0)
 
 
 def test_a_document_is_mailed_again_to_todays_address(alice, site):
@@ -166,8 +170,10 @@ def test_a_paid_card_is_neither_refunded_nor_charged_again(stripe, alice):
     second = reissue(first)
     check_again()
 
-    assert (list_taken(stripe), list_refunded(stripe)) == ([first.total], [])
-    assert (state_of(first), state_of(second)) == (("Credited", 0), ("Paid", 0))
+    assert list_taken(stripe) == [first.total]
+    assert list_refunded(stripe) == []
+    assert state_of(first) == ("Credited", 0)
+    assert state_of(second) == ("Paid", 0)
 
 
 def test_tax_that_is_no_longer_due_goes_back_to_the_card(stripe, alice):
@@ -178,7 +184,8 @@ def test_tax_that_is_no_longer_due_goes_back_to_the_card(stripe, alice):
     second = reissue(first)
     check_again()
 
-    assert (list_refunded(stripe), state_of(second)) == ([first.tax], ("Paid", 0))
+    assert list_refunded(stripe) == [first.tax]
+    assert state_of(second) == ("Paid", 0)
 
 
 def test_an_unpaid_invoices_replacement_is_charged_once(stripe, alice):
@@ -188,7 +195,8 @@ def test_an_unpaid_invoices_replacement_is_charged_once(stripe, alice):
     run_clock()
     check_again()
 
-    assert (list_taken(stripe), state_of(second)) == ([second.total], ("Paid", 0))
+    assert list_taken(stripe) == [second.total]
+    assert state_of(second) == ("Paid", 0)
 
 
 def test_a_checkout_of_the_old_invoice_pays_the_new_one(stripe, alice):
@@ -199,7 +207,8 @@ def test_a_checkout_of_the_old_invoice_pays_the_new_one(stripe, alice):
     stripe.pay_checkout(url)
     check_again()
 
-    assert (state_of(first), state_of(second)) == (("Credited", 0), ("Paid", 0))
+    assert state_of(first) == ("Credited", 0)
+    assert state_of(second) == ("Paid", 0)
 
 
 def test_tax_that_has_become_due_is_charged_to_the_card(stripe, alice):
@@ -211,7 +220,8 @@ def test_tax_that_has_become_due_is_charged_to_the_card(stripe, alice):
     check_again()
     check_again()
 
-    assert (sorted(list_taken(stripe)), state_of(second)) == ([second.tax, first.total], ("Paid", 0))
+    assert sorted(list_taken(stripe)) == [second.tax, first.total]
+    assert state_of(second) == ("Paid", 0)
 
 
 def test_a_card_that_was_refunded_for_the_credit_note_pays_the_new_invoice(stripe, alice):
@@ -222,7 +232,8 @@ def test_a_card_that_was_refunded_for_the_credit_note_pays_the_new_invoice(strip
     second = reissue(first)
     check_again()
 
-    assert (list_taken(stripe), list_refunded(stripe)) == ([first.total] * 2, [first.total])
+    assert list_taken(stripe) == [first.total] * 2
+    assert list_refunded(stripe) == [first.total]
     assert state_of(second) == ("Paid", 0)
 
 
@@ -244,7 +255,8 @@ def test_what_was_written_off_is_due_again(stripe, alice):
     second = reissue(first)
     run_clock()
 
-    assert (state_of(first), state_of(second)) == (("Credited", 0), ("Open", first.total))
+    assert state_of(first) == ("Credited", 0)
+    assert state_of(second) == ("Open", first.total)
 
 
 def test_the_mails_say_which_invoice_counts_and_what_is_left(stripe, alice):

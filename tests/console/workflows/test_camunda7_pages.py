@@ -103,7 +103,8 @@ def test_an_unsupported_call_is_shown_without_its_id(api, browser, alice, view, 
         lambda: api(alice).get(f"/api/v1{view}/unsupported-calls").json()["items"] or None, seconds=60, what="the call"
     )
 
-    assert (call["operation"], call["count"]) == ("GET /user/{id}/profile", 1)
+    assert call["operation"] == "GET /user/{id}/profile"
+    assert call["count"] == 1
     assert call["operation"] in browser(alice).get(f"{view}/unsupported-calls").text
     assert f"{view}/unsupported-calls" in browser(alice).get(f"{view}/migration-report").text
 

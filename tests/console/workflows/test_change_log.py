@@ -291,7 +291,8 @@ def test_the_sample_has_an_author_and_pages_join_both_parts_of_the_log(call, ali
         page = call("list_changes", body=wanted)
         kinds.insert(0, page["items"][0]["kind"])
         wanted["cursor"] = page["next_cursor"]
-    assert (len(kinds), set(kinds)) == (page["total"], {"deployment", "monitor", "model_deletion"})
+    assert len(kinds) == page["total"]
+    assert set(kinds) == {"deployment", "monitor", "model_deletion"}
 
 
 def test_the_log_gives_nobody_more_than_their_role(call, view, api, alice, bob):

@@ -54,4 +54,5 @@ def test_five_clerks_work_through_200_tasks_at_once_and_never_get_the_same(brows
     with ThreadPoolExecutor(len(clerks)) as pool:
         list(pool.map(work, [browser(clerk).cookies for clerk in clerks]))
 
-    assert (len(opened), len(set(opened))) == (200, 200)
+    assert len(opened) == 200
+    assert len(set(opened)) == 200

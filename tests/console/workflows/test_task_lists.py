@@ -308,7 +308,8 @@ def test_a_comment_follows_its_authors_rename(api, tasks, sales, workers, view_e
     workers[0].user.email = "renamed@example.com"
     workers[0].user.save()
     (comment,) = api(workers[1]).get(f"{task}/form").json()["comments"]
-    assert (comment["author"], comment["may_delete"]) == ("renamed@example.com", False)
+    assert comment["author"] == "renamed@example.com"
+    assert comment["may_delete"] is False
 
 
 def test_a_clerk_sees_which_credential_has_commented(api, bearer, alice, tasks, sales, workers, view_engine):

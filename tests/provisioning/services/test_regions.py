@@ -141,7 +141,8 @@ def test_automatic_placement_costs_one_extra_query(team: Person, region: FakeReg
             create(team, **overrides)
         return len([query for query in queries if "SAVEPOINT" not in (query["sql"] or "")])
 
-    assert (count_queries(name="second"), count_queries(name="third", region="")) == (11, 12)
+    assert count_queries(name="second") == 11
+    assert count_queries(name="third", region="") == 12
 
 
 def test_least_utilized_region_is_the_default(team: Person, make_region: RegionFactory) -> None:

@@ -76,7 +76,9 @@ def test_it_fails_if_the_restore_has_lost_history(region, operation):
     reconcile(operation)
 
     backup = operation.cluster.drill_of
-    assert (operation.state, backup.verified_at, backup.damage) == ("failed", None, "")
+    assert operation.state == "failed"
+    assert backup.verified_at is None
+    assert backup.damage == ""
     assert "lacks a part of the history" in backup.error_message
 
 

@@ -22,8 +22,10 @@ def test_a_replay_and_a_snapshot_have_the_record_and_the_tenant():
     replayed.apply_all(engine.take_events())
 
     for state in (replayed.state, Engine.restore(engine.snapshot()).state):
-        assert (state.deployments, state.last_key) == ({record.key: record}, record.key)
-        assert (state.controls.tenant_id, state.attachments.count) == ("north", 1)
+        assert state.deployments == {record.key: record}
+        assert state.last_key == record.key
+        assert state.controls.tenant_id == "north"
+        assert state.attachments.count == 1
 
 
 def test_an_application_that_deploys_at_each_start_adds_nothing():

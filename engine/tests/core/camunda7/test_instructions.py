@@ -59,7 +59,8 @@ def test_a_refused_start_is_not_metered():
             traceparent="",
         )
 
-    assert (scenario.jobs(), scenario.engine.state.started_by_hour) == ([], {})
+    assert scenario.jobs() == []
+    assert scenario.engine.state.started_by_hour == {}
 
 
 def test_many_endless_tokens_do_not_hold_up_the_partition():

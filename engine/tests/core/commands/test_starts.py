@@ -36,7 +36,8 @@ def test_a_key_is_remembered_for_a_day_as_a_digest_and_needs_no_format():
     scenario.wait(HOUR)
     assert find(scenario, "secret") is None
     scenario.start()
-    assert (find(scenario, "later"), scenario.engine.state.start_keys.memory_bytes) == (later, 44)
+    assert find(scenario, "later") == later
+    assert scenario.engine.state.start_keys.memory_bytes == 44
 
 
 def test_a_key_keeps_its_remaining_time_when_the_clock_goes_back():

@@ -86,7 +86,8 @@ def test_repairs_take_effect_after_the_resumption():
     scenario.activate(key, "two")
     scenario.wait(5)
 
-    assert (scenario.active(), scenario.all_jobs()) == (["two", "wait"], [])
+    assert scenario.active() == ["two", "wait"]
+    assert scenario.all_jobs() == []
     resume(scenario, key)
     assert scenario.jobs() == ["one", "two"]
 
@@ -174,11 +175,13 @@ def test_a_full_instance_leaves_a_message_to_another_process_and_gets_it_later(p
     cluster.publish("A", KEY)
 
     cluster.run(30)
-    assert (cluster.path.count("noted"), cluster.path.count("handled")) == (5, 0)
+    assert cluster.path.count("noted") == 5
+    assert cluster.path.count("handled") == 0
     cluster.crash(HOME)
     cluster.do(partition, "resume_instance", key)
     cluster.run(5)
-    assert (cluster.path.count("noted"), cluster.path.count("handled")) == (5, 5)
+    assert cluster.path.count("noted") == 5
+    assert cluster.path.count("handled") == 5
 
 
 @pytest.mark.parametrize("partition", [HOME, AWAY])
@@ -288,12 +291,14 @@ def test_a_forgotten_suspension_keeps_little_and_lets_the_partitions_rest():
     cluster.run(30)
 
     # A third of 8 MB holds nine of each.
-    assert (len(state.messages), len(state.kept_signals.signals)) == (9, 9)
+    assert len(state.messages) == 9
+    assert len(state.kept_signals.signals) == 9
     assert all(leader.next_due() > cluster.now + 60_000 for leader in cluster.leaders.values())
     cluster.do(AWAY, "cancel_instance", key)
     cluster.wait(700)
     cluster.run(15)
-    assert (len(state.messages), len(state.kept_signals.signals)) == (0, 0)
+    assert len(state.messages) == 0
+    assert len(state.kept_signals.signals) == 0
     assert not state.suspension_marks
 
 

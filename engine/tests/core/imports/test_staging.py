@@ -23,13 +23,15 @@ def test_only_the_commit_releases_and_bills_a_tree(staged):
         staged.do(staged.engine.resume_instance, staged.key())
     with pytest.raises(CommandRejected, match="The import is open"):
         staged.settle()
-    assert (staged.jobs(), count_billed(staged)) == ([], 0)
+    assert staged.jobs() == []
+    assert count_billed(staged) == 0
     staged.restore_from_snapshot()
 
     staged.commit()
     staged.commit()
 
-    assert (staged.complete("ship"), count_billed(staged)) == ({"total": 1}, 1)
+    assert staged.complete("ship") == {"total": 1}
+    assert count_billed(staged) == 1
 
 
 def test_an_equal_document_changes_nothing_even_if_its_tree_is_on_disk(staged, tmp_path):
@@ -114,7 +116,8 @@ def test_an_import_after_an_abort_has_the_same_version_numbers(staged):
     with pytest.raises(CommandRejected, match="is aborted"):
         staged.commit()
     staged.settle()
-    assert (staged.ask("instances")["items"], count_billed(staged)) == ([], 0)
+    assert staged.ask("instances")["items"] == []
+    assert count_billed(staged) == 0
     staged.do(staged.engine.delete_resource, staged.engine.state.latest["process"].key)
     staged.do(staged.engine.imports.close_import, "import")
     assert not staged.engine.state.deployments

@@ -92,7 +92,8 @@ def test_beside_an_earlier_release_the_log_has_every_value():
     scenario.start(ORDER)
 
     assert VariablesCopied not in map(type, scenario.log)
-    assert (scenario.engine.state.format, scenario.complete("child")) == (1, ORDER)
+    assert scenario.engine.state.format == 1
+    assert scenario.complete("child") == ORDER
 
 
 def test_only_the_variables_that_an_expression_reads_are_decoded():

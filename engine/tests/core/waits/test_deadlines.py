@@ -424,7 +424,8 @@ def test_a_timer_waits_for_the_message_that_another_instance_holds(holder, other
     cluster.recover()
     cluster.run(5)
 
-    assert (cluster.path.count("one-late"), cluster.path.count("one-in-time")) == (1, 1)
+    assert cluster.path.count("one-late") == 1
+    assert cluster.path.count("one-in-time") == 1
 
 
 @pytest.mark.parametrize("delay", [0, 10], ids=["postponed in time", "postponed late"])
@@ -567,7 +568,8 @@ def test_a_message_in_time_needs_no_request_to_end_its_subscription():
     cluster.carry(HOME, AWAY)
 
     assert not cluster.leaders[AWAY].state.outboxes[HOME].pending
-    assert (cluster.path[-1], cluster.remote_subscriptions()) == ("process", 0)
+    assert cluster.path[-1] == "process"
+    assert cluster.remote_subscriptions() == 0
 
 
 def test_reminders_that_wait_do_not_hold_up_the_work_after_a_result():

@@ -25,4 +25,5 @@ def test_a_restored_copy_stays_suspended_until_the_commit(prefix, tmp_path):
         assert not stage(client, order("a"))[0]["is_changed"]
         commit(client, 1)
         (task,) = api.fetch("ship")
-        assert (task["id"], api.report(task, "complete")) == ("task-a1", 204)
+        assert task["id"] == "task-a1"
+        assert api.report(task, "complete") == 204

@@ -37,7 +37,9 @@ def test_a_worker_gets_former_ids_and_reports_with_them(second):
 
     assert second.report(task, "complete") == 204
 
-    assert (task["id"], task["processInstanceId"], task["processDefinitionId"]) == (f"task-{UUID}1", UUID, DEFINITION)
+    assert task["id"] == f"task-{UUID}1"
+    assert task["processInstanceId"] == UUID
+    assert task["processDefinitionId"] == DEFINITION
     assert draw(second, UUID) == "bill"
     assert_refused(second.send("POST", f"external-task/{task['id']}/unlock"), 404, task["id"])
 

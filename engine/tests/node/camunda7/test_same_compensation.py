@@ -86,7 +86,8 @@ def test_a_variable_of_a_completed_subprocess_stays_in_it(api, name):
     api.report(*tasks, "complete", variables=values(seat="changed", refund=5))
 
     tasks += api.fetch(name)
-    assert (read(tasks, "seat"), read(tasks, "refund")) == (["inner", "outer"], [None, 5])
+    assert read(tasks, "seat") == ["inner", "outer"]
+    assert read(tasks, "refund") == [None, 5]
 
 
 def test_a_handler_sees_the_variables_of_the_throwing_event_but_not_of_its_activity(api, name):
@@ -95,7 +96,8 @@ def test_a_handler_sees_the_variables_of_the_throwing_event_but_not_of_its_activ
     run(api, name, book, compensate("", parameters({"why": "late"})), beside=undo_with("book", work(name, "undo")))
 
     tasks = api.fetch(name)
-    assert (read(tasks, "why"), read(tasks, "seat")) == (["late"], [None])
+    assert read(tasks, "why") == ["late"]
+    assert read(tasks, "seat") == [None]
 
 
 def test_the_error_of_a_handler_is_caught_around_the_throwing_event(api, name):

@@ -42,7 +42,8 @@ def test_a_failure_takes_fractions_and_a_number_as_its_message(api, name, instan
     api.report(*api.fetch(name), "failure", retries=2.7, retryTimeout=1500.5, errorMessage=404)
 
     (task,) = api.get("external-task", processInstanceId=instance)
-    assert (task["retries"], task["errorMessage"]) == (2, "404")
+    assert task["retries"] == 2
+    assert task["errorMessage"] == "404"
 
 
 def test_a_worker_may_send_back_its_whole_task(api, name, instance):

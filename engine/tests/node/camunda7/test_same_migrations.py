@@ -122,7 +122,8 @@ def test_a_worker_keeps_its_task_and_continues_in_the_target(api, name):
     execute(api, plan(versions, "work>renamed"), instance)
 
     assert api.get(f"external-task/{task['id']}")["topicName"] == name
-    assert (api.report(task, "complete"), draw(api, instance)) == (204, "review")
+    assert api.report(task, "complete") == 204
+    assert draw(api, instance) == "review"
 
 
 def test_one_instance_that_cannot_migrate_keeps_all_where_they_are(api, versions):

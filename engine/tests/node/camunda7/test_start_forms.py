@@ -27,7 +27,8 @@ def test_a_form_key_finds_the_page_of_the_latest_deployment(api, name):
     (task,) = api.ids("task", processInstanceId=api.start(name))
     assert api.send("GET", f"task/{task}/deployed-form").content == b"<new/>"
     diagram = api.send("GET", f"{path}/diagram")
-    assert (diagram.content, diagram.headers["content-type"]) == (b"image", "image/png")
+    assert diagram.content == b"image"
+    assert diagram.headers["content-type"] == "image/png"
     api.deploy(files["a.bpmn"], "a.bpmn")
     assert api.send("GET", f"task/{task}/deployed-form").content == b"<new/>"
 
@@ -43,7 +44,8 @@ def test_a_form_reference_finds_its_form(api, name):
 def test_a_process_may_have_no_form_and_no_diagram(api, name):
     api.deploy(model(name))
     path = f"process-definition/key/{name}"
-    assert (api.get(f"{path}/startForm")["key"], api.get(f"{path}/form-variables")) == (None, {})
+    assert api.get(f"{path}/startForm")["key"] is None
+    assert api.get(f"{path}/form-variables") == {}
     assert [api.send("GET", f"{path}/{it}").status_code for it in ("deployed-start-form", "diagram")] == [400, 204]
 
 

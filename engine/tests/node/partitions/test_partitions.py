@@ -110,7 +110,8 @@ def test_partitions_are_added_only_on_purpose_and_never_removed(node):
         node.gateway.PublishMessage(pb.PublishMessageRequest(name="paid", correlationKey=f"order-{number}"))
     assert node.waiting_instances() == set(keys)
     assert start_with_keys(node) == with_keys
-    assert (set(map(partition_of_key, keys)), node.status()["format"]) == ({1, 2, 3, 4, 5}, 7)
+    assert set(map(partition_of_key, keys)) == {1, 2, 3, 4, 5}
+    assert node.status()["format"] == 7
 
 
 def test_nodes_can_share_a_port(tmp_path):

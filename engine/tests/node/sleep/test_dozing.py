@@ -47,8 +47,10 @@ def test_a_waiting_worker_keeps_the_node_dozing_and_counts_as_present(node):
         assert [job["processInstanceKey"] for job in polling.result()] == [key]
         assert client.keys() == [key]
 
-    assert (explanation["reason"], explanation["workers"]) == ("Workers are asking for jobs.", ["cashier"])
-    assert (wake_at, children) == (None, [])
+    assert explanation["reason"] == "Workers are asking for jobs."
+    assert explanation["workers"] == ["cashier"]
+    assert wake_at is None
+    assert children == []
     (file,) = (node.folder / "view").glob("*.db")
     with closing(sqlite3.connect(file)) as history:
         assert history.execute("SELECT min(since) FROM presence").fetchone()[0] <= 1000 * seen_at
@@ -105,7 +107,8 @@ def test_a_task_that_becomes_overdue_during_a_doze_opens_its_alert(tmp_path):
 
 
 def test_a_node_dozes_only_while_it_is_allowed_to(node):
-    assert (node.status()["sleep"], node.ask_to_sleep()) == ("off", None)
+    assert node.status()["sleep"] == "off"
+    assert node.ask_to_sleep() is None
     node.allow_dozing()
     node.kill()
     node.start()
@@ -113,7 +116,8 @@ def test_a_node_dozes_only_while_it_is_allowed_to(node):
 
     node.allow_dozing(0)
 
-    assert (node.status()["sleep"], node.ask_to_sleep()) == ("off", None)
+    assert node.status()["sleep"] == "off"
+    assert node.ask_to_sleep() is None
     with node.client() as client:
         assert client.keys() == []
 
@@ -155,7 +159,8 @@ def test_a_webhook_waits_for_a_view_that_starts_slowly(tmp_path):
 
         response = httpx.post(f"http://127.0.0.1:{node.port}/inbound/orders", json={}, timeout=90)
 
-        assert (response.status_code, node.instances_started()) == (200, 1)
+        assert response.status_code == 200
+        assert node.instances_started() == 1
 
 
 def test_a_sender_with_a_key_waits_for_a_view_that_starts_slowly(tmp_path):

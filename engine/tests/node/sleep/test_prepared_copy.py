@@ -31,4 +31,5 @@ def test_the_next_process_ignores_a_prepared_copy(log, tmp_path):
     copy.take()
     copy.restore()
 
-    assert (log.read_text(), list(tmp_path.iterdir())) == ("first, second", [log.parent])
+    assert log.read_text() == "first, second"
+    assert list(tmp_path.iterdir()) == [log.parent]

@@ -50,7 +50,8 @@ def test_a_call_wakes_the_node_and_counts_as_use_unlike_a_stranger_or_a_scrape(n
     with node.client() as client:
         client.start()
 
-    assert (node.status()["is_used"], node.instances_started()) == (True, 1)
+    assert node.status()["is_used"] is True
+    assert node.instances_started() == 1
     assert "ERROR" not in node.errors
 
 
@@ -98,10 +99,12 @@ def test_a_pod_stays_closed_across_a_crash_and_the_next_pod_serves(tmp_path):
     with SleepyNode(tmp_path, environment={"FLOWPLANE_ENGINE_POD_UID": "first"}) as node:
         node.allow_dozing()
         node.wait_until(node.ask_to_sleep)
-        assert (knock(node), bool(node.ask_to_sleep())) == (False, True)
+        assert knock(node) is False
+        assert bool(node.ask_to_sleep()) is True
         node.kill()
         node.start()
-        assert (knock(node), node.status()["sleep"]) == (False, "closed")
+        assert knock(node) is False
+        assert node.status()["sleep"] == "closed"
         node.stop()
 
         node.environment["FLOWPLANE_ENGINE_POD_UID"] = "second"

@@ -67,7 +67,9 @@ def test_tasks_and_definitions_keep_their_ids(scenario):
     (task,) = compare(scenario, "POST /task", processDefinitionId=DEFINITION, taskIdIn=["103", "104"])
     (incident,) = compare(scenario, "GET /incident", query="configuration=102")
 
-    assert (task["id"], task["processDefinitionId"], incident["configuration"]) == ("103", DEFINITION, "102")
+    assert task["id"] == "103"
+    assert task["processDefinitionId"] == DEFINITION
+    assert incident["configuration"] == "102"
     assert compare(scenario, "GET /process-definition/key/{name}/xml", "process")["id"] == DEFINITION
     assert compare(scenario, "GET /process-definition/{id}", DEFINITION)["deploymentId"] != DEFINITION
 

@@ -112,4 +112,5 @@ def test_an_instance_waits_for_no_costly_search(shop, monkeypatch):
 
     instance = shop.ask(f"instances/{key}")
 
-    assert ([it["reason"] for it in instance["stalls"]], finished_scans) == (["incident"], [])
+    assert [it["reason"] for it in instance["stalls"]] == ["incident"]
+    assert finished_scans == []

@@ -52,5 +52,6 @@ def test_going_back_to_a_time_includes_what_an_earlier_rewind_would_jump_over():
 
         position.go_back(subtract(position.list_reached(), [Range(ORDERS, 0, 50)]))
 
-    assert (position.offsets, position.tally.passed) == ({ORDERS: 50}, [])
+    assert position.offsets == {ORDERS: 50}
+    assert position.tally.passed == []
     assert [n for it in position.tally.rewound for n in range(it.start, it.end)] == list(range(50, 300))

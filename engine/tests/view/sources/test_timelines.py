@@ -70,7 +70,8 @@ def test_a_rollback_does_not_repeat_an_offer_that_was_accepted_for_the_restored_
     start_on(0)
 
     position.jump()
-    assert (position.offsets, position.tally.missed) == ({ORDERS: 20}, [])
+    assert position.offsets == {ORDERS: 20}
+    assert position.tally.missed == []
 
 
 def test_a_rollback_offers_all_records_of_a_source_that_began_after_the_restore(position, start_on):

@@ -63,7 +63,8 @@ def test_a_suspended_instances_job_does_not_count_as_ready():
     scenario.do(scenario.engine.suspend_instance, key)
 
     (counts,) = scenario.ask("job-types")["items"]
-    assert (counts["ready_count"], counts["suspended_count"]) == (2, 1)
+    assert counts["ready_count"] == 2
+    assert counts["suspended_count"] == 1
 
 
 def test_a_long_wait_for_a_retry_names_the_next_attempt():

@@ -46,15 +46,18 @@ def test_the_next_assignee_gets_the_comments_and_the_entries(office, key):
     office.act(ADA, "POST", f"tasks/{key}/assignment", assignee=CY.address, comment="Yours")
     form = json.loads(office.act(CY, "GET", f"tasks/{key}/form").body)
     assert [it["text"] for it in form["comments"]] == ["First", "Yours"]
-    assert (form["draft"]["form_data"], form["draft"]["actor_id"]) == (ENTRIES, ADA.address)
+    assert form["draft"]["form_data"] == ENTRIES
+    assert form["draft"]["actor_id"] == ADA.address
     assert [it["name"] for it in form["variables"]] == ["supplier"]
 
 
 def test_only_the_author_changes_a_comment_and_a_manager_also_deletes_it(office, key):
     changes = [office.act(it, "PATCH", f"tasks/{key}/comments", id=1, text="New").status for it in (BEN, BOSS, ADA)]
-    assert (changes, office.comments(key)) == ([404, 404, 200], ["New"])
+    assert changes == [404, 404, 200]
+    assert office.comments(key) == ["New"]
     deletions = [office.act(it, "POST", f"tasks/{key}/comment-deletion", id=1).status for it in (BEN, BOSS)]
-    assert (deletions, office.comments(key)) == ([404, 200], [])
+    assert deletions == [404, 200]
+    assert office.comments(key) == []
 
 
 @pytest.mark.parametrize(("caller", "text", "status"), [(CY, "Hi", 404), (ADA, " ", 400), (ADA, "First", 200)])

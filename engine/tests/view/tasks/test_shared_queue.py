@@ -130,5 +130,6 @@ def test_each_cell_hands_over_and_comments_its_own_tasks(tmp_path):
         "task-changes", method="POST", body={"tasks": tasks, "assignee": "cy", "comment": "Hi"}
     )
 
-    assert (result["count"], result["failures"]) == (4, [])
+    assert result["count"] == 4
+    assert result["failures"] == []
     assert [(it["assignee"], it["comment_count"]) for it in branches.several.ask("tasks")["items"]] == [("cy", 1)] * 4

@@ -54,7 +54,8 @@ def test_a_new_cell_has_data_once_it_serves_although_the_first_cell_is_down():
 @pytest.mark.parametrize(("node_ids", "is_available"), [((3,), True), ((3, 4, 5), False)])
 def test_a_node_that_cannot_reach_a_serving_cell_is_unhealthy(node_ids, is_available):
     observed = observe(ALL | dict.fromkeys(node_ids, replace(SERVING, unreachable_cells=(1,))))
-    assert (observed.available, assess(DESIRED, observed).is_whole) == (is_available, False)
+    assert observed.available == is_available
+    assert assess(DESIRED, observed).is_whole is False
     assert observed.waits_for.startswith("Node 3: It cannot reach all other cells.")
 
 

@@ -227,7 +227,8 @@ def test_a_disk_is_expanded_beside_a_resize_that_waits(customer, cluster, namesp
     customer.run(cluster)
 
     assert [customer.view(it).state for it in (change, expansion)] == ["succeeded"] * 2
-    assert (cluster.size_id, cluster.disk_mib) == ("small-plus", 4096)
+    assert cluster.size_id == "small-plus"
+    assert cluster.disk_mib == 4096
 
 
 @without_expansion
