@@ -8,6 +8,9 @@ from typing import Any
 
 MIB_PER_GIB = 1024
 MAX_DISK_GIB = 1024
+# Anybody who has signed up may have a plan without a disk limit, and Kubernetes does not say how much disk is left.
+_DEFAULT_MAX_DISK_GIB = 64
+_DEFAULT_MAX_DISK_FACTOR = 4
 # The history is deleted early at 100 % of its share, and new work is rejected at 80 % of the memory.
 GROWTH_PERCENT = 70
 # A cluster above this is read every minute. Below it, an obstacle is forgotten.
@@ -51,6 +54,11 @@ _EXPLANATIONS: dict[str, str] = {
 def explain_obstacle(resource: str, obstacle: str) -> str:
     """Return the sentences that the cluster's team reads."""
     return f"The cluster needs more {resource}, but {_EXPLANATIONS.get(obstacle, 'cannot get it')}."
+
+
+def default_max_disk_gib(size_disk_mib: int) -> int:
+    """Return how far a size's disk can be expanded under a plan without a disk limit."""
+    return max(_DEFAULT_MAX_DISK_GIB, _DEFAULT_MAX_DISK_FACTOR * size_disk_mib // MIB_PER_GIB)
 
 
 def history_limit_mib(disk_mib: int) -> int:

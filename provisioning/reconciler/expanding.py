@@ -25,6 +25,10 @@ logger = logging.getLogger(__package__)
 
 _WAITING = Wait(StepKind.EXPAND_DISK)
 _AWAITS_UPGRADE = "The disks have grown. The history gets its share once the nodes are upgraded."
+_LACKS_UPGRADE = (
+    "The disks have grown, and are billed. But the cluster has gone back to a release whose history gets its share "
+    "only when a node starts. Restart or upgrade the cluster."
+)
 
 
 def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: ReconcileResult) -> ReconcileResult:
@@ -45,6 +49,10 @@ def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: Reco
         return ReconcileResult(observed, _WAITING, error_code=error.code, error_message=message, is_permanent=True)
     if waits_for := waits_for or observed.management_failure:
         return ReconcileResult(observed, _WAITING, waits_for=waits_for)
+    if not supports(desired.release.version, Feature.DISK_EXPANSION):
+        # No wait can help, and an expansion has promised to restart nothing.
+        requested_disks.record_arrival(inputs.row, disk_mib)
+        raise ResizeFailed(_LACKS_UPGRADE)
     if not all(supports(node.release, Feature.DISK_EXPANSION) for node in observed.nodes if node.responds):
         # The upgrade must start its nodes with this disk, or a local region would take the space back.
         requested_disks.record_arrival(inputs.row, disk_mib)

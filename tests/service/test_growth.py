@@ -5,7 +5,7 @@ from datetime import time
 import pytest
 from django.core import mail
 
-from billing.models import Budget, LimitException, Payer
+from billing.models import Budget, LimitException, Payer, Plan
 from provisioning.models import Cluster, ClusterReading
 from provisioning.services.cluster import automatic_growth
 from tests.console.pages import text_of
@@ -106,6 +106,17 @@ def test_a_disk_does_not_shrink(market, send):
     market.reconcile()
 
     assert "has 3 GiB of disk already" in str(send("/expand-disk", disk_gib=2))
+
+
+@pytest.mark.parametrize(("path", "field"), [("/expand-disk", "disk_gib"), ("", "max_disk_gib")])
+def test_a_very_large_disk_needs_a_disk_limit_from_an_operator(ada, send, path, field):
+    Plan.objects.update(max_disk_mib=None)
+    assert "cost" in send(f"{path}?dry_run=true", **{field: 64})
+    assert "up to 64 GiB" in str(send(path, **{field: 65}))
+
+    LimitException.objects.create(organization=ada.organization, max_disk_mib=2**20)
+
+    assert "state" in send(path, **{field: 65})
 
 
 def test_an_open_expansion_holds_its_room_in_the_plan(market, ada, send):

@@ -164,6 +164,8 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
         own_mib = max(row.size.sum_disks_mib(read_requested_mib(row)), row.uneven_disks_mib)
         fitting_mib = (own_mib + quota.limit_mib - quota.used_mib) // row.size.nodes
         disk_gib = min(disk_gib, fitting_mib // MIB_PER_GIB)
+    else:
+        disk_gib = min(disk_gib, sizing.default_max_disk_gib(row.size.disk_mib))
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.PLAN
     expand_disk(actor=_actor_for(row), cluster_id=row.pk, disk_gib=disk_gib)

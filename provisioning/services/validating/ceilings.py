@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from billing import entitlements
+from billing.errors import LimitReached
 from provisioning import policy
-from provisioning.domain.sizing import MAX_DISK_GIB, MIB_PER_GIB, Resource
+from provisioning.domain.sizing import MAX_DISK_GIB, MIB_PER_GIB, Resource, default_max_disk_gib
 from provisioning.errors import InvalidSpec
 from provisioning.models import Cluster, Size
 from provisioning.policy.rules import expansion_refusal
@@ -19,7 +21,23 @@ def clean_disk(row: Cluster, gib: int, *, field: str) -> int:
         raise InvalidSpec(message, field=field)
     if gib > MAX_DISK_GIB:
         raise InvalidSpec(f"A node’s disk can be expanded to at most {MAX_DISK_GIB:,} GiB.", field=field)
+    _require_allowance(row, gib)
     return gib * MIB_PER_GIB
+
+
+def _require_allowance(row: Cluster, gib: int) -> None:
+    """Bound a disk that no plan bounds. A cluster may keep what it has, and a copy may have its original's."""
+    allowed_gib = max(default_max_disk_gib(row.size.disk_mib), row.disk_mib // MIB_PER_GIB)
+    if gib > allowed_gib and row.data_source is not None:
+        allowed_gib = max(allowed_gib, row.data_source.cluster.expanded_disk_mib // MIB_PER_GIB)
+    if gib > allowed_gib and entitlements.plan_of(row.organization_id).max_disk_mib is None:
+        raise LimitReached(
+            f"Your plan lets each node of this cluster have up to {allowed_gib:,} GiB of disk. For more, ask an "
+            "operator to set your organization’s disk limit.",
+            limit=allowed_gib * MIB_PER_GIB,
+            used=row.disk_mib,
+            resource="disk_mib",
+        )
 
 
 def clean_ceilings(row: Cluster, max_disk_gib: int | None, max_size: str | None) -> dict[str, Any]:

@@ -104,6 +104,18 @@ def test_the_disk_grows_as_far_as_the_plan_allows(world):
     assert world.row.growth_obstacles == {"disk": "plan"}
 
 
+@pytest.mark.parametrize(("size", "gib"), [("micro", 64), ("single-large", 80)])
+def test_a_ceiling_from_an_earlier_plan_does_not_lift_the_default_bound(world, size, gib):
+    own = LimitException.objects.create(organization_id=world.actor.organization, max_disk_mib=2**20)
+    start(world, size, disk_gib=50, max_disk_gib=1024)
+    own.delete()
+    world.engine.history_mib = 20 * 1024
+
+    watch(world)
+
+    assert (world.row.disk_mib, world.row.growth_obstacles) == (gib * 1024, {"disk": "plan"})
+
+
 def test_a_disk_that_never_arrives_is_not_billed_and_is_tried_again_later(world):
     start(world, max_disk_gib=4)
     world.region.can_grow_disks = False
@@ -201,6 +213,19 @@ def test_a_disk_that_does_not_arrive_frees_its_room_and_is_billed_if_it_comes_af
     world.run(900)
 
     assert (read_counted_mib(world), read_billed_mib(world)) == (2048, 2048)
+
+
+def test_a_disk_that_arrives_after_its_room_was_taken_is_billed_and_ends_all_growth(world):
+    cancel(world, start_slow_expansion(world))
+    world.run(31 * 60)
+    other = services.create_cluster(actor=world.actor, request=cluster_request(name="other", region="north"))
+
+    world.engine.nodes[0].disk_mib = 2048
+    world.run(900)
+
+    assert (read_counted_mib(world), read_billed_mib(world), world.shown.phase) == (3072, 2048, "healthy")
+    with pytest.raises(LimitReached):
+        services.expand_disk(actor=world.actor, cluster_id=other.cluster_id, disk_gib=2)
 
 
 def grow_one_of_three(world, *, is_refused=False):
@@ -319,6 +344,20 @@ def test_an_upgrade_starts_its_nodes_with_the_disk_that_has_grown_beside_it(worl
     assert {node.settings.disk_mib for node in world.engine.nodes.values()} == {2048}
 
 
+def test_an_expansion_whose_upgrade_is_rolled_back_keeps_its_disks_and_asks_for_a_restart(world):
+    judge = start_cluster(world, "three", "1.8.0")
+    upgrade = judge.send("upgrade")
+    world.region.crashing_release = world.row.release_id
+    expansion = judge.send("expand_disk")
+
+    assert world.finish(upgrade).state == "failed"
+
+    assert "Restart or upgrade the cluster" in world.finish(expansion).error_message
+    assert read_billed_mib(world) == 3 * 2048
+    assert judge.send_at_rest("restart").state == "succeeded"
+    assert {node.history_limit_mib for node in world.engine.nodes.values()} == {512}
+
+
 def test_a_disk_that_a_resize_only_promises_is_no_success(world):
     start(world)
     services.resize_cluster(actor=world.actor, cluster_id=world.cluster_id, size="small-plus")
@@ -417,6 +456,20 @@ def test_a_cluster_with_cells_gets_more_of_both_without_an_outage(world, built_i
 
     assert {(it.settings.size.memory_mib, it.disk_mib) for it in world.engine.nodes.values()} == {(2048, 2048)}
     assert world.outages == 0
+
+
+def test_only_five_clusters_of_a_region_restart_to_grow_at_once(world):
+    LimitException.objects.create(organization_id=world.actor.organization, max_clusters=6)
+    for number in range(6):
+        start(world, name=f"full-{number}", max_size="small")
+        world.engine.needed_memory_mib = 380
+    for _ in range(3):
+        world.run(80)
+        readings.read_due()
+
+    automatic_growth.grow_due()
+
+    assert Cluster.objects.filter(size="small").count() == 5
 
 
 def test_growth_supersedes_no_operation(world):
