@@ -30,7 +30,10 @@ from tenants.services.revocations import list_revocations
 logger = logging.getLogger(__package__)
 
 WAKING = "The cluster is waking up."
-_NO_ROOM = "The region has no memory to wake this cluster. Suspend another cluster, or give the region more memory."
+_NO_ROOM = (
+    "The region has no memory to wake this cluster, or a quota refuses it. Suspend another cluster, give the region "
+    "more memory, or raise that quota."
+)
 # A fleet upgrade that nobody continues must not keep its members awake for ever.
 _WAVE_PATIENCE = timedelta(days=1)
 

@@ -157,7 +157,7 @@ class Observation:
         reports = {node_id: state.report for node_id, state in self._objects.nodes.items()}
         observed = with_reports(observed, self._desired, reports)
         observed = with_health(observed, self._desired, dict(self._list_reports_for_clients()))
-        if lacks_room_to_wake(self._desired, self._workload):
+        if lacks_room_to_wake(self._desired, self._workload, self._objects.warnings):
             observed = replace(observed, sleep=ObservedSleep(lacks_room=True))
         observed = with_damage(observed, self._desired.size, self._damaged_nodes)
         return with_loss(observed, self._desired, choose_loss(self._desired, reports))

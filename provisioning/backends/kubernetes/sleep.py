@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
+from collections.abc import Iterable
 from datetime import datetime
 
 from common.errors import Temporary
@@ -12,8 +13,17 @@ from provisioning.backends.engine.node import Node
 from provisioning.backends.kubernetes import apply
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace
+from provisioning.backends.kubernetes.objects.events import is_refused_by_quota
 from provisioning.backends.kubernetes.objects.kinds import DEPLOYMENT, NAMESPACE, POD, STATEFUL_SET, Object, meta
-from provisioning.backends.kubernetes.objects.names import COMPONENT, ENGINE, HEADROOM, WAKE_AT, WAKER, namespace_of
+from provisioning.backends.kubernetes.objects.names import (
+    COMPONENT,
+    ENGINE,
+    HEADROOM,
+    WAKE_AT,
+    WAKE_RETRIED,
+    WAKER,
+    namespace_of,
+)
 from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.sleep import MAX_WAKE_SECONDS
@@ -46,11 +56,13 @@ def find_phase(desired: DesiredCluster, workload: Workload, now: datetime) -> Sl
     return phase if pod.is_stopping or is_starting else None
 
 
-def lacks_room_to_wake(desired: DesiredCluster, workload: Workload) -> bool:
-    """Return whether a wake's pod finds only full machines. An outdated one is replaced, maybe by one that fits."""
+def lacks_room_to_wake(desired: DesiredCluster, workload: Workload, warnings: Iterable[Object]) -> bool:
+    """Return whether the machines or a quota are too full for a wake's pod. An outdated one is replaced first."""
     pod = workload.live_pods.get(0)
-    if workload.wake_at is None or pod is None:
+    if workload.wake_at is None:
         return False
+    if pod is None:
+        return is_refused_by_quota(warnings) and workload.template.is_current(desired)
     return pod.lacks_room and pod.digest == desired.digest and pod.has_data(desired.data)
 
 
@@ -80,9 +92,14 @@ def put_to_sleep(api: Api, fenced: FencedNamespace, workload: Workload, node: No
 
 
 def wake(api: Api, fenced: FencedNamespace, workload: Workload) -> None:
-    """Do what the waker would."""
-    if workload.wake_at is not None and not workload.replicas:
+    """Do what the waker would, or have Kubernetes try a refused pod again."""
+    if workload.wake_at is None:
+        return
+    if not workload.replicas:
         apply.patch_stateful_set(api, fenced, workload, {}, replicas=1)
+    elif not workload.pods and not _is_pod_coming(workload.stateful_set or {}):
+        # The controller's own pauses grow to a quarter of an hour, but it acts on any change at once.
+        apply.patch_stateful_set(api, fenced, workload, {WAKE_RETRIED: f"{api.now:%Y-%m-%dT%H:%MZ}"}, replicas=1)
 
 
 def has_ready_waker(api: Api, namespace: str) -> bool:

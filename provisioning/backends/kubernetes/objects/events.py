@@ -43,8 +43,18 @@ def find_warned_clusters(warnings: Sequence[Object], now: datetime) -> set[UUID]
 
 def explain_missing_pod(warnings: Iterable[Object]) -> str:
     """Return why a node has no pod. The warnings about other nodes' pods cannot tell."""
-    others = [event for event in warnings if _subject_of(event).get("kind") != POD.name]
-    return _explain_latest(others, "The engine is not running.")
+    return _explain_latest(_without_pods(warnings), "The engine is not running.")
+
+
+def is_refused_by_quota(warnings: Iterable[Object]) -> bool:
+    """Return whether a missing pod exceeds a quota of the platform. Flowplane's own quota is repaired by a start."""
+    latest: Object = max(_without_pods(warnings), key=_time_of, default={})
+    message = str(latest.get("message", ""))
+    return "exceeded quota" in message and f"quota: {ENGINE}," not in message
+
+
+def _without_pods(warnings: Iterable[Object]) -> list[Object]:
+    return [event for event in warnings if _subject_of(event).get("kind") != POD.name]
 
 
 def explain_waiting_pod(warnings: Iterable[Object], pod: Pod) -> str:

@@ -12,7 +12,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.kubernetes import reservation, sleep
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.left_revocations import REVOCATIONS
-from provisioning.backends.kubernetes.objects.names import WAKE_AT
+from provisioning.backends.kubernetes.objects.names import WAKE_AT, WAKE_RETRIED
 from provisioning.domain.spec import DesiredCluster, DesiredData, Lifecycle
 from provisioning.errors import NoCapacity, ReleaseUnavailable
 from tests.kubernetes import Kubernetes, eventually
@@ -89,6 +89,22 @@ def test_an_overdue_wake_reports_that_no_room_is_left_for_it(harness, pending, m
     harness.namespace(pending).kubectl("annotate", "statefulset/engine", f"{WAKE_AT}=1")
 
     assert eventually(lambda: harness.backend.observe(pending).sleep.lacks_room)
+
+
+def test_a_wake_that_a_quota_refuses_lacks_room_until_the_quota_is_gone(harness, pending):
+    namespace = harness.namespace(pending)
+    namespace.kubectl("annotate", "statefulset/engine", f"{WAKE_AT}=1")
+    namespace.kubectl("scale", "statefulset/engine", "--replicas=0")
+    namespace.kubectl("create", "quota", "platform", "--hard=pods=0")
+    assert eventually(lambda: not namespace.get("pods")["items"] and namespace.get("quota/platform").get("status"))
+
+    harness.backend.wake(pending, fencing_token=harness.next_token())
+
+    assert eventually(lambda: harness.backend.observe(pending).sleep.lacks_room)
+    harness.backend.wake(pending, fencing_token=harness.next_token())
+    assert WAKE_RETRIED in namespace.get("statefulset/engine")["metadata"]["annotations"]
+    namespace.kubectl("delete", "quota/platform")
+    assert eventually(lambda: namespace.get("pods")["items"])
 
 
 def test_a_restart_is_proved_possible_while_the_engine_serves(harness, monkeypatch):

@@ -107,3 +107,25 @@ def test_an_overdue_wake_on_full_machines_lacks_room(wake_at, age_seconds, reaso
     observed = Observation(replace(single.DESIRED, **changes), objects, single.SETTINGS).report()
 
     assert observed.sleep.lacks_room == lacks_room
+
+
+@pytest.mark.parametrize(
+    ("reason", "changes", "lacks_room"),
+    [
+        ("exceeded quota: platform, requested: pods=1", {}, True),
+        ("exceeded quota: engine, requested: pods=1", {}, False),
+        ("violates PodSecurity", {}, False),
+        ("exceeded quota: platform, requested: pods=1", {"size": replace(SMALL, memory_mib=256)}, False),
+    ],
+    ids=["quota", "own quota", "no quota", "resized"],
+)
+def test_a_wake_that_a_platforms_quota_refuses_lacks_room(reason, changes, lacks_room):
+    stateful_set = single.workload()
+    stateful_set["metadata"]["annotations"][WAKE_AT] = "2000"
+    stateful_set["spec"]["template"] = single.pod()
+    warning = {"message": f'pods "engine-0" is forbidden: {reason}'}
+    objects = ObservedObjects(single.namespace(), Workload(stateful_set), (warning,), now=single.NOW)
+
+    observed = Observation(replace(single.DESIRED, **changes), objects, single.SETTINGS).report()
+
+    assert observed.sleep.lacks_room == lacks_room
