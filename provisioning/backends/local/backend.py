@@ -22,7 +22,7 @@ from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, load_authority
 from provisioning.backends.engine.usage import read_usage
-from provisioning.backends.local import capacity, fence, stopping
+from provisioning.backends.local import capacity, crashed_nodes, fence, stopping
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import (
     exclusive_lock,
@@ -51,6 +51,7 @@ from provisioning.domain.spec import (
     BackupRef,
     DesiredCluster,
     DesiredRelease,
+    Lifecycle,
     ObservedCluster,
     ObservedUsage,
     ReleaseState,
@@ -78,12 +79,13 @@ class LocalBackend:
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         missing = self._explain_missing(desired.release)
+        keeps_memory = desired.lifecycle is not Lifecycle.RUNNING and crashed_nodes.sum_kept_mib(cluster) > 0
         return replace(
             self._check_as_client(observe_cluster(desired, cluster, self._settings), desired, cluster),
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,
-            has_reservation=cluster.reservation.exists(),
+            has_reservation=cluster.reservation.exists() or keeps_memory,
             can_sleep=True,
         )
 
@@ -161,6 +163,8 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
             cluster.reservation.unlink(missing_ok=True)
+            if desired.lifecycle is not Lifecycle.RUNNING:
+                crashed_nodes.release_memory(cluster)
         refresh_ledger(self._region, self._settings)
 
     @translate_os_errors()
@@ -190,6 +194,10 @@ class LocalBackend:
             for node_id in nodes:
                 stopping.request_stop(cluster.node(node_id))
         refresh_ledger(self._region, self._settings)
+
+    def can_wake(self) -> bool:
+        """See `CanSleep`."""
+        return True
 
     @translate_os_errors()
     def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:

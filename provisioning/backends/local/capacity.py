@@ -13,14 +13,15 @@ from typing import NamedTuple
 from uuid import UUID
 
 from flowplane_shared.sleep import SleepPhase
+from provisioning.backends.local.crashed_nodes import awaits_restart, sum_kept_mib
 from provisioning.backends.local.files import read_json, write_json
 from provisioning.backends.local.layout import NODE_PREFIX, RESERVATION, ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.memory import read_available_mib
 from provisioning.backends.local.ports import ClusterPorts, complete_ports, read_ports, require_free
 from provisioning.backends.local.process import BYTES_PER_MIB, ProcessId
-from provisioning.backends.local.record import EngineRecord, find_running, read_manifest
+from provisioning.backends.local.record import find_running, read_manifest
 from provisioning.backends.local.settings import LocalSettings
-from provisioning.backends.local.sleep import find_phase, may_sleep
+from provisioning.backends.local.sleep import find_phase, is_waiter
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.releases import is_managed
 from provisioning.domain.sizing import MIB_PER_GIB
@@ -39,7 +40,7 @@ class _Rank(Enum):
 
     NEW = auto()  # it leaves the room that is kept for wakes
     SLEEPER = auto()  # it has crashed, and may take that room
-    CRASHED = auto()  # it never sleeps, and sleepers that have woken while it was down must not keep it down
+    CRASHED = auto()  # it never sleeps, and may also take the memory that is kept for crashed nodes
 
 
 class _Reservation(NamedTuple):
@@ -64,7 +65,7 @@ def check_capacity(
     # What is reserved is not checked again: the nodes were stopped on that promise.
     needed_mib, held_mib = len(starting) * desired.size.memory_mib, _held_mib(cluster.path, region)
     if needed_mib > held_mib:
-        _require_memory(needed_mib, region, settings, freed_mib=held_mib, rank=_rank_start(desired, starting))
+        _require_memory(needed_mib, cluster, region, settings, freed_mib=held_mib, rank=_rank_start(desired, starting))
     if desired.disk_mib > _reserved(cluster.path, "disk_mib") or not {*starting} <= _nodes_with_disk(cluster):
         has_disk = {*starting} <= {*cluster.nodes()} and desired.disk_mib <= _disk_per_node(cluster.ports)
         # Desired nodes that are not started yet do not count, or they could block the restart of an existing one.
@@ -88,16 +89,9 @@ def check_capacity(
 
 
 def _rank_start(desired: DesiredCluster, starting: Sequence[NodeFolder]) -> _Rank:
-    if not all(map(_has_crashed, starting)):
+    if not all(map(awaits_restart, starting)):
         return _Rank.NEW
     return _Rank.SLEEPER if desired.sleeps_when_unused else _Rank.CRASHED
-
-
-def _has_crashed(node: NodeFolder) -> bool:
-    with suppress(RegionUnreachable):
-        record = EngineRecord.read(node)
-        return record is not None and not record.was_exit_requested(node)
-    return False
 
 
 def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolder, settings: LocalSettings) -> None:
@@ -112,7 +106,7 @@ def reserve(desired: DesiredCluster, cluster: ClusterFolder, region: RegionFolde
     needed_mib = sum(max(running.get(node_id, 0), wanted.get(node_id, 0)) for node_id in {*running, *wanted})
     own_mib = sum(running.values()) + _held_mib(cluster.path, region)
     if needed_mib > own_mib:
-        _require_memory(needed_mib, region, settings, freed_mib=own_mib)
+        _require_memory(needed_mib, cluster, region, settings, freed_mib=own_mib)
     own_disk_mib = _disk_per_node(cluster.ports)
     nodes = {*cluster.nodes(), *map(cluster.node, desired.node_ids)}
     if desired.disk_mib > own_disk_mib or not nodes <= _nodes_with_disk(cluster):
@@ -190,7 +184,7 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
     former, successor = region.folders(desired.cluster_id)
     freed_mib = sum(node.mib for node in _memory_reservations(region, within=former.path))
     needed_mib = desired.size.nodes * desired.size.memory_mib
-    _require_memory(needed_mib, region, settings, freed_mib=freed_mib)
+    _require_memory(needed_mib, successor, region, settings, freed_mib=freed_mib)
     _require_disk(desired, map(successor.node, desired.node_ids), region)
     # The new engine inherits one block of ports. A replicated log needs more.
     if (inherited := read_ports(successor.ports) or read_ports(former.ports)) is not None:
@@ -198,14 +192,21 @@ def check_capacity_for_move(desired: DesiredCluster, region: RegionFolder, setti
 
 
 def _require_memory(
-    needed_mib: int, region: RegionFolder, settings: LocalSettings, *, freed_mib: int = 0, rank: _Rank = _Rank.NEW
+    needed_mib: int,
+    cluster: ClusterFolder,
+    region: RegionFolder,
+    settings: LocalSettings,
+    *,
+    freed_mib: int = 0,
+    rank: _Rank = _Rank.NEW,
 ) -> None:
     awake = []
     asleep_mib = []
     for node in _memory_reservations(region):
         if find_phase(node.data, node.process) is SleepPhase.ASLEEP:
             asleep_mib.append(node.mib)
-        elif rank is not _Rank.CRASHED or not may_sleep(node.data):
+        elif rank is not _Rank.CRASHED or not is_waiter(node.process):
+            # A wake that waits for room goes before other starts, but not before the node whose room it waits for.
             awake.append(node)
     budget_mib = settings.memory_budget_mib
     if budget_mib is None:
@@ -215,6 +216,9 @@ def _require_memory(
     if rank is _Rank.NEW:
         # The share of a few sleepers would be too small for any of them to wake.
         free_mib -= max([sum(asleep_mib) * settings.sleeper_percent // 100, *asleep_mib])
+    if rank is not _Rank.CRASHED and region.memory_ledger.exists():
+        others = (other for other in region.clusters() if other.path != cluster.path)
+        free_mib -= sum(max(0, sum_kept_mib(other) - _held_mib(other.path, region)) for other in others)
     free_mib += freed_mib - sum(_held_mib(path.parent, region) for path in region.engines.glob(f"*/{RESERVATION}"))
     if free_mib < needed_mib:
         raise NoCapacity(

@@ -104,6 +104,11 @@ class NodeFolder:
     def stopping(self) -> Path:
         return self.path / "stopping.json"
 
+    @property
+    def released(self) -> Path:
+        """Names a crashed process for whose restart no memory is kept any more."""
+        return self.path / "released.json"
+
 
 @dataclass(frozen=True, slots=True)
 class ClusterFolder:

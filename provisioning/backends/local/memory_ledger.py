@@ -2,7 +2,7 @@
 
 The first line has the budget in MiB, the seconds after which a wake is overdue, and 1 if the memory that the machine
 has available at the wake is a limit too. Each further line is a cluster: the MiB that it holds during a restart,
-and then `PID:MIB` for each node. The engine's `node/sleep/waiter.py` reads that,
+and then `PID:MIB` for each node, with the PID 0 for crashed ones. The engine's `node/sleep/waiter.py` reads that,
 and counts the processes that do not sleep. A region has no ledger until its first cluster falls asleep.
 """
 
@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from provisioning.backends.local.crashed_nodes import sum_kept_mib
 from provisioning.backends.local.files import exclusive_lock, read_json, write_atomically
 from provisioning.backends.local.layout import RESERVATION, ClusterFolder, RegionFolder
 from provisioning.backends.local.memory import read_group_room_mib
@@ -77,6 +78,9 @@ def _write(region: RegionFolder, settings: LocalSettings) -> None:
             clusters[path.parent.name] = [str(read_json(path).get("memory_mib", 0))]
     for path, process, mib in nodes:
         clusters[path.relative_to(region.engines).parts[0]].append(f"{process.pid}:{mib}")
+    for cluster in region.clusters():
+        if kept_mib := sum_kept_mib(cluster):
+            clusters[cluster.path.name].append(f"0:{kept_mib}")
     limits = f"{sys.maxsize if budget_mib is None else budget_mib} {MAX_WAKE_SECONDS:.0f} {follows_machine:d}"
     lines = [limits, *map(" ".join, clusters.values())]
     write_atomically(region.memory_ledger, "\n".join(lines).encode(), mode=0o644)

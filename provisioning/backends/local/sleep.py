@@ -40,6 +40,13 @@ def lacks_room(data: Path, process: ProcessId) -> bool:
     return False
 
 
+def is_waiter(process: ProcessId) -> bool:
+    """Return whether the process has yet to become an engine again, as the waiters tell that of each other."""
+    with suppress(OSError):
+        return b"/waiter.py\0" in Path(f"/proc/{process.pid}/cmdline").read_bytes()
+    return False
+
+
 def may_sleep(data: Path) -> bool:
     """Return whether the node has been told that it may sleep."""
     with suppress(RegionUnreachable):

@@ -109,9 +109,12 @@ def _clear_engine(move: Move) -> None:
         # The manifest must not say that this is the current placement.
         stopped = read.desired_of(row, lifecycle=Lifecycle.SUSPENDED)
         stopped = replace(stopped, manifest={**stopped.manifest, "placement": "0"})
-        if running := [node.node_id for node in backend.observe(stopped).nodes if node.running]:
+        observed = backend.observe(stopped)
+        if running := [node.node_id for node in observed.nodes if node.running]:
             backend.stop(stopped, running, fencing_token=row.fencing_token)
         else:
+            if observed.has_reservation:
+                backend.end_reservation(stopped, fencing_token=row.fencing_token)
             Move.objects.filter(pk=move.pk, kept_until=None).update(kept_until=Now() + KEPT_AFTER_RECOVERY)
     elif move.operation.state not in OPEN_STATES:
         # Only its owner may delete a former engine's data, so that becomes an orphan.

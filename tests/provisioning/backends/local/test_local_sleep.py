@@ -12,7 +12,9 @@ from provisioning.backends.engine.node import Node
 from provisioning.backends.local import memory_ledger, sleep
 from provisioning.backends.local.record import find_running
 from provisioning.backends.local.stopping import kill_node
+from provisioning.domain.spec import Lifecycle
 from provisioning.errors import NoCapacity
+from tests.engine_releases import LATER_RELEASE
 from tests.provisioning.backends.conftest import SMALL, local_region
 from tests.provisioning.backends.contract_harnesses import LocalEngineHarness, new_cluster, reconcile_fully
 from tests.waiting import wait_until
@@ -118,6 +120,15 @@ def test_a_sleeper_wakes_with_the_revocations_that_were_left_for_it(harness, sle
     assert harness.backend.observe(sleeper).node(0).revoked_below_version == 9
 
 
+def test_a_wake_keeps_the_release_although_another_is_desired(harness, sleeper):
+    upgraded = replace(sleeper, release=replace(sleeper.release, version=LATER_RELEASE))
+
+    harness.backend.wake(upgraded, fencing_token=harness.next_token())
+
+    wait_until(lambda: is_awake(harness, upgraded))
+    assert harness.backend.observe(upgraded).node(0).release == sleeper.release.version != LATER_RELEASE
+
+
 def test_a_wake_that_does_not_happen_becomes_an_outage(harness, sleeper, monkeypatch):
     find_running(harness.region.cluster(sleeper.cluster_id).node(0)).process.signal(signal.SIGSTOP)
     harness.backend.wake(sleeper, fencing_token=harness.next_token())
@@ -129,13 +140,52 @@ def test_a_wake_that_does_not_happen_becomes_an_outage(harness, sleeper, monkeyp
     assert not harness.backend.observe(sleeper).available
 
 
-def test_a_woken_cluster_does_not_keep_a_crashed_one_down(harness, sleeper):
-    with new_cluster(harness) as other:
-        harness.backend.start(other, other.node_ids, fencing_token=harness.next_token())
-        harness.backend.wake(sleeper, fencing_token=harness.next_token())
-        kill_node(harness.region.cluster(other.cluster_id).node(0))
-        backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib + 32)
+@pytest.fixture
+def crashed(harness, sleeper):
+    """A cluster that never sleeps, and whose node was killed."""
+    with new_cluster(harness) as desired:
+        harness.backend.start(desired, desired.node_ids, fencing_token=harness.next_token())
+        kill_node(harness.region.cluster(desired.cluster_id).node(0))
+        yield desired
 
-        backend.start(other, other.node_ids, fencing_token=harness.next_token())
 
-        assert backend.observe(other).running
+@pytest.fixture
+def full_backend(harness, crashed, monkeypatch):
+    """A backend with room for one cluster, which has written its ledger after the crash."""
+    monkeypatch.setattr(memory_ledger, "MAX_WAKE_SECONDS", 0)
+    backend = harness.with_settings(memory_budget_mib=SMALL.memory_mib)
+    backend.end_reservation(crashed, fencing_token=harness.next_token())
+    return backend
+
+
+def test_a_wake_gets_a_crashed_clusters_memory_only_after_its_suspension(harness, sleeper, crashed, full_backend):
+    knock(harness, sleeper)
+    wait_until(lambda: full_backend.observe(sleeper).sleep.lacks_room)
+    suspended = replace(crashed, lifecycle=Lifecycle.SUSPENDED)
+    assert full_backend.observe(suspended).has_reservation
+
+    full_backend.end_reservation(suspended, fencing_token=harness.next_token())
+
+    wait_until(lambda: is_awake(harness, sleeper))
+    with pytest.raises(NoCapacity):
+        full_backend.start(crashed, [0], fencing_token=harness.next_token())
+
+
+def test_a_crashed_cluster_restarts_while_a_wake_waits_for_its_memory(harness, sleeper, crashed, full_backend):
+    knock(harness, sleeper)
+    wait_until(lambda: full_backend.observe(sleeper).sleep.lacks_room)
+
+    full_backend.start(crashed, [0], fencing_token=harness.next_token())
+
+    assert full_backend.observe(crashed).running
+    assert full_backend.observe(sleeper).sleep.lacks_room
+
+
+def test_after_a_crash_of_both_the_cluster_that_never_sleeps_gets_the_memory(harness, sleeper, crashed, full_backend):
+    kill_node(harness.region.cluster(sleeper.cluster_id).node(0))
+
+    with pytest.raises(NoCapacity):
+        full_backend.start(replace(sleeper, sleeps_when_unused=True), [0], fencing_token=harness.next_token())
+    full_backend.start(crashed, [0], fencing_token=harness.next_token())
+
+    assert full_backend.observe(crashed).running
