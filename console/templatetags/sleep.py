@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from django import template
 
+from provisioning.domain.sleep import NO_WAKER
 from provisioning.selectors import sleep
 
 register = template.Library()
 register.simple_tag(sleep.find_sleep)
 register.simple_tag(sleep.find_calendar)
 register.filter(sleep.is_calendar_active)
+
+
+@register.simple_tag
+def no_waker_warning() -> str:
+    """Return what a team reads in a region whose clusters only doze."""
+    return NO_WAKER

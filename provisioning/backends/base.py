@@ -243,6 +243,9 @@ class CanSleep(Protocol):
     `stop` and `delete` must work on a sleeping cluster, which never wakes afterwards.
     """
 
+    def can_wake(self) -> bool:
+        """Return whether the region is set up to wake clusters. It sends no request."""
+
     def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:
         """Put a single node to sleep. Return False if it refuses, because it is needed."""
 

@@ -11,6 +11,10 @@ from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 DOZE_SECONDS = 300
 # A wake that takes longer, or has not begun this long after its time, is an outage.
 MAX_WAKE_SECONDS = 60.0
+NO_WAKER = (
+    "This region cannot wake clusters, so an unused one only dozes, and is billed as usual. Ask an operator whether "
+    "the region can get a waker."
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -66,6 +66,7 @@ class Region(models.Model):
     unreachable_reason = models.CharField(
         max_length=300, default="", db_default="", blank=True, editable=False, db_column="silence"
     )
+    lacks_waker = models.BooleanField(default=False, db_default=False, editable=False)
     # None until the first check, and in a region that fetches releases on demand.
     installed_releases = ArrayField(models.CharField(max_length=20), null=True, blank=True, editable=False)
     # A region that fetches releases offers these only once it has pulled their images.

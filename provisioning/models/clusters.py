@@ -31,7 +31,7 @@ from provisioning.domain.layouts import DataLayout, growth_of
 from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
 from provisioning.domain.situation import is_observe_only
 from provisioning.domain.sizing import MIB_PER_GIB, explain_obstacle
-from provisioning.domain.sleep import explain_inability
+from provisioning.domain.sleep import NO_WAKER, explain_inability
 from provisioning.domain.spec import Lifecycle
 from provisioning.models.catalogue import Channel, Region, Release, Size
 from provisioning.models.choices import choices_of
@@ -442,6 +442,11 @@ class Cluster(OwnedByOrganization):
         if needs_confirmation(self.stage, is_protected=self.is_protected) and not self.is_sleep_confirmed:
             return "This cluster is now protected or not for development. A person must confirm that it may sleep."
         return explain_inability(self.release_id, self.size.nodes)
+
+    @property
+    def sleep_warning(self) -> str:
+        """Why it saves nothing although `sleeps_when_unused` is on, or ""."""
+        return self.sleep_obstacle or (NO_WAKER if self.sleeps_when_unused and self.region.lacks_waker else "")
 
     @property
     def client_port(self) -> int:

@@ -19,7 +19,7 @@ from kombu.exceptions import OperationalError
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor, reconciler, workqueue
 from provisioning import selectors as read
-from provisioning.backends.base import ClusterBackend, FoundCluster
+from provisioning.backends.base import CanSleep, ClusterBackend, FoundCluster
 from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
 from provisioning.backends.engine.stores.store import NoBackupStore, StoreClient
@@ -122,7 +122,7 @@ def sync_region_records() -> None:
             if stale_database.detect_stale(region, response, repeat_withdrawals):
                 logger.error("the database is stale according to region %s; reconciliation is paused", region.slug)
             sequences[region.slug] = response.get("beat")
-            regions.record_releases(region, executor.backend_of(region.slug, region.backend).installed_releases())
+            _record_abilities(region)
     sequence = stale_database.advance_sequence()
     # Never overwrite a record we could not read: it may be the only proof that this database is stale.
     behind = [region for region in _writable_regions() if sequences.get(region.slug, sequence) != sequence]
@@ -134,6 +134,13 @@ def sync_region_records() -> None:
     )
     for region, error in call_regions(behind, lambda backend: backend.write_region_record(record)):
         _log_if_error(region, error, "could not write the record of region %s: %s")
+
+
+def _record_abilities(region: Region) -> None:
+    backend = executor.backend_of(region.slug, region.backend)
+    regions.record_releases(region, backend.installed_releases())
+    if isinstance(backend, CanSleep):
+        regions.record_waker(region, is_lacking=not backend.can_wake())
 
 
 def clean_up_regions() -> None:

@@ -110,6 +110,12 @@ def record_releases(region: Region, installed: Sequence[str] | None) -> None:
         Region.objects.filter(pk=region.pk).update(installed_releases=installed)
 
 
+def record_waker(region: Region, *, is_lacking: bool) -> None:
+    """Record whether a region's clusters only doze, because the web process cannot see that either."""
+    if is_lacking != region.lacks_waker:
+        Region.objects.filter(pk=region.pk).update(lacks_waker=is_lacking)
+
+
 def record_unreachable(slug: str, reason: str) -> None:
     """Record that a region did not respond, and why. One or two statements."""
     rows, reason = Region.objects.filter(pk=slug), reason[:300]

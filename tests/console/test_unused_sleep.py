@@ -3,14 +3,15 @@
 from datetime import timedelta
 
 import pytest
+from django.template.loader import render_to_string
 
 from billing.enums import Meter
 from billing.models import UsageSpan
 from billing.pricing.periods import Period
 from billing.selectors.statements import compute_statements
 from billing.services.usage.periods import close_period
-from provisioning import services
-from provisioning.models import Cluster, SleptTime
+from provisioning import selectors, services
+from provisioning.models import Cluster, Region, SleptTime
 from provisioning.services.observed_sleep import bill_missed_use
 from tenants.db_time import database_now
 from tenants.roles import Role
@@ -84,6 +85,32 @@ def test_the_console_proposes_sleep_for_development(browser, alice, orders, stag
     preview = session.post(page("cluster_preview"), form).content.decode()
 
     assert ("It sleeps when it is unused" in preview) == sleeps
+
+
+@pytest.mark.parametrize("lacks_waker", [True, False])
+def test_the_console_promises_a_saving_only_in_a_region_with_a_waker(browser, alice, orders, lacks_waker):
+    use_system_role()
+    Region.objects.update(lacks_waker=lacks_waker)
+    session = browser(alice)
+    form = NEW | {"release": f"stable/{orders.row.release_id}", "sleeps_when_unused": True}
+
+    texts = [text_of(session, page(name, orders.row.pk)) for name in ("cluster_settings", "cluster_sleep_when_unused")]
+    texts.append(session.post(page("cluster_preview"), form).text)
+
+    assert {("billed as usual" in it, "its storage" in it) for it in texts} == {(lacks_waker, not lacks_waker)}
+
+
+def test_a_program_and_the_overview_learn_that_the_region_has_no_waker(program, alice, orders):
+    use_system_role()
+    Region.objects.update(lacks_waker=True)
+    url = f"/api/v1/clusters/{orders.row.pk}"
+    preview = program.patch(f"{url}?dry_run=true", {"sleeps_when_unused": True}, format="json").json()
+
+    program.patch(url, {"sleeps_when_unused": True}, format="json")
+
+    assert preview["warnings"] == [program.get(url).json()["sleep_warning"]]
+    context = {"cluster": selectors.cluster(alice.actor, orders.row.pk), "sleep": {"sleep": "ready"}}
+    assert "billed as usual" in render_to_string("console/sleep/why_awake.html", context)
 
 
 def test_a_task_worker_gets_a_link_to_a_sleepers_tasks(browser, acorn, sleeper):

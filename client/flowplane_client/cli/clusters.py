@@ -49,7 +49,7 @@ def get(cluster: str) -> None:
     found = common.read_cluster(cluster)
     fields = (
         "name id status=phase stage region size=plan_type release upgrades tags endpoint protected=is_protected "
-        "sleeps_when_unused asleep=is_asleep "
+        "sleeps_when_unused sleep_warning asleep=is_asleep "
         "max_disk_gib max_size growth_warnings last_backup_at delete_after current_operation"
     )
     conditions = output.format_table(found["conditions"], "condition=type status message")

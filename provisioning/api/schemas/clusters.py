@@ -145,6 +145,11 @@ class ClusterSchema(ResponseSchema):
     is_protected = serializers.BooleanField(source="row.is_protected")
     sleeps_when_unused = serializers.BooleanField(source="row.sleeps_when_unused")
     sleeps_with_webhooks = serializers.BooleanField(source="row.sleeps_with_webhooks")
+    sleep_warning = serializers.CharField(
+        source="row.sleep_warning",
+        allow_blank=True,
+        help_text="Why it cannot sleep although `sleeps_when_unused` is on. Usually empty.",
+    )
     is_asleep = serializers.BooleanField(
         source="row.is_asleep", help_text="Whether it sleeps because it is unused. It is healthy, and a call wakes it."
     )

@@ -26,8 +26,9 @@ from tenants.tags import (
 
 # Longer than any valid value. The services validate and word the errors; this only rejects oversized input.
 _SLEEPS = (
-    "Let it sleep after 15 minutes without a client, and pay only for its storage meanwhile. That needs one node. For "
-    "a cluster that is protected or not for development, a person must turn it on in the console."
+    "Let it sleep after 15 minutes without a client, and pay only for its storage meanwhile. That needs one node, and "
+    "a region that can wake clusters: see `sleep_warning`. For a cluster that is protected or not for development, a "
+    "person must turn it on in the console."
 )
 _WITH_WEBHOOKS = "On Kubernetes, let it sleep although a webhook's sender may give up while it wakes."
 _MAX_TEXT = 1000

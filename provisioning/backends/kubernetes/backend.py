@@ -304,6 +304,10 @@ class KubernetesBackend:
             for cell in workload.cells:
                 self._writer.stop_cell(fenced, cell, is_restart=desired.lifecycle is Lifecycle.RUNNING)
 
+    def can_wake(self) -> bool:
+        """See `CanSleep`."""
+        return bool(self._settings.waker_namespace)
+
     def sleep(self, desired: DesiredCluster, *, fencing_token: int) -> bool:
         """See `CanSleep`. Nothing falls asleep while the waker is down."""
         if not sleep.has_ready_waker(self._api, self._settings.waker_namespace):

@@ -24,7 +24,7 @@ from provisioning.policy.declaration import Need, Rank
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
-from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room
+from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room, warn_of_sleep
 from provisioning.services.cluster.undo import (
     DRILL_UNDO_TEXT,
     describe_undo,
@@ -131,7 +131,13 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         cost=estimate_change(
             operation.cluster, load_footprint(operation.cluster_id), footprint, sets_ceiling=sets_ceiling
         ),
-        warnings=(*lost_labels, *losses.warnings, *warn_of_room(operation), *_warn_of_faults(operation, steps)),
+        warnings=(
+            *lost_labels,
+            *losses.warnings,
+            *warn_of_room(operation),
+            *warn_of_sleep(operation),
+            *_warn_of_faults(operation, steps),
+        ),
         backups_deleted=losses.backups,
     )
 

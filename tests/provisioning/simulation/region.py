@@ -216,6 +216,9 @@ class SimulatedRegion(FakeRegion):
             if node.is_running and node.stopped_at is None:
                 node.stopped_at = self.clock.seconds
 
+    def can_wake(self):
+        return True
+
     def sleep(self, desired, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
         if engine.sleep_of(0).phase is not SleepPhase.READY:

@@ -8,7 +8,7 @@ from billing.models import InstanceGap, UsageSpan
 from provisioning import reconciler, services
 from provisioning.models import Cluster, ClusterReading, ClusterUse, Region
 from provisioning.monitoring import readings
-from provisioning.reconciler import engine_access
+from provisioning.reconciler import engine_access, periodic
 from provisioning.selectors.moves import find_recovery_source
 from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
@@ -78,6 +78,16 @@ def test_turning_sleep_off_wakes_it_for_good(world, judge):
 
     assert (world.engine.wakes, world.engine.nodes[0].may_doze) == (1, False)
     assert "running_time" in list_billed(world)
+
+
+def test_the_preview_of_a_move_says_that_the_target_has_no_waker(world, judge):
+    world.regions["south"].can_wake = lambda: False
+    periodic.sync_region_records()
+
+    preview = services.preview(services.move_cluster, actor=world.actor, cluster_id=world.cluster_id, region="south")
+
+    assert "billed as usual" in str(preview.warnings)
+    assert world.row.sleep_warning == ""
 
 
 def test_a_revocation_wakes_it_during_maintenance(world, judge):
