@@ -110,6 +110,9 @@ def create_cluster(flowctl, folder):
     flowctl("clusters change orders --tag cost=7 --remove-tag old --sleep")
     assert flowctl("clusters get orders --json")["sleeps_when_unused"]
     assert flowctl("clusters get orders --json")["tags"] == {"team": "shop", "cost": "7"}
+    flowctl("clusters change orders --max-disk-gib 4 --max-size small-plus --yes")
+    assert flowctl("clusters get orders --json").items() >= {("max_disk_gib", 4), ("max_size", "small-plus")}
+    assert "succeeded" in flowctl("clusters expand-disk orders 2 --yes")
     assert operation["cluster_id"] in flowctl("clusters list --tag team=shop")
     assert "ZEEBE_ADDRESS" in flowctl("env orders --format docker")
     flowctl("env orders --new-credential worker --file cluster.env")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
 from typing import Any
 
@@ -49,7 +48,7 @@ class Sleeper:
 
     def read(self, path: str) -> Any:
         """Return an answer of the node's management port."""
-        return json.loads(self.namespace.kubectl("get", "--raw", f"{self._management}/{path}"))
+        return self.namespace.cluster.api.request("GET", f"{self._management}/{path}")
 
     def count_instances(self) -> int:
         return sum(count for _, count in self.read("usage")["instances_started"])

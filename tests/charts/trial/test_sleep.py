@@ -1,6 +1,7 @@
 """A cluster sleeps without a pod, behind the chart's edge and waker. Each test goes on from the one before it."""
 
 import json
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
@@ -28,6 +29,8 @@ from tests.charts.trial.terminal import is_console_served, poll_slowly, wait_unt
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(1800)]
 
+# The least time by which a cluster wakes before its timer (docs/run/sleep.md).
+LEAD_SECONDS = 120
 SCRAPE = "import urllib.request; print(urllib.request.urlopen('http://localhost:9090/metrics').read().decode())"
 SCALE = """
 from kubernetes import client, config
@@ -92,7 +95,7 @@ def test_a_sleeper_has_no_pod_and_a_call_wakes_it(sleeper, reader, flowplane):
 
 def test_a_call_and_timers_that_are_due_together_wake_without_the_control_plane(sleeper, neighbours, flowplane):
     key = sleeper.client.start_instance()
-    due_at = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=180)
+    due_at = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=240 + LEAD_SECONDS)
     form = sample_client.encode_multipart_formdata({"resources": ("later.bpmn", TIMER.format(due_at.isoformat()))})
     for neighbour in neighbours:
         assert neighbour.client._send("POST", "deployments", *form).status == 200
@@ -103,8 +106,25 @@ def test_a_call_and_timers_that_are_due_together_wake_without_the_control_plane(
 
     with stopped(flowplane, "web", "worker", "clock", "watch"):
         assert replace(sleeper.client, issue_token=lambda: token).has_instance(key)
+        for neighbour in neighbours:
+            assert not neighbour.has_pod
+            # The shortened times have cut the lead to a few seconds, but a pod starts no faster.
+            wake_at = f"{WAKE_AT}={due_at.timestamp() - LEAD_SECONDS:.0f}"
+            neighbour.namespace.kubectl("annotate", "--overwrite", "statefulset/engine", wake_at)
         poll_slowly(lambda: all(neighbour.is_ready for neighbour in neighbours))
-        poll_slowly(lambda: [neighbour.count_instances() for neighbour in neighbours] == [1, 1, 1])
+        assert count_instances(neighbours) == [0, 0, 0]
+        spare_seconds = due_at.timestamp() - time.time()
+        assert spare_seconds > 0, "The pods were not ready before their timers were due."
+
+        time.sleep(spare_seconds)
+
+        wait_until(lambda: count_instances(neighbours) == [1, 1, 1], min_pause=0.1)
+        late_seconds = time.time() - due_at.timestamp()
+        print(f"The pods were ready {spare_seconds:.0f} s early. The timers were at most {late_seconds:.2f} s late.")
+
+
+def count_instances(sleepers):
+    return [sleeper.count_instances() for sleeper in sleepers]
 
 
 def reach_decision(sleeper):

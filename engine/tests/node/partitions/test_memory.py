@@ -1,5 +1,6 @@
 """A node with a memory limit stops growing there, and continues when instances have ended."""
 
+import json
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -80,6 +81,18 @@ def test_an_instance_that_is_stopped_at_a_small_limit_leaves_room_for_other_proc
         node.wait_until(lambda: node.status()["reason"] == "")
 
         assert {node.create({"text": "x" * 50_000}) for _ in range(40)} == node.waiting_instances()
+
+
+def test_the_memory_of_a_stopped_instance_is_no_reason_to_grow(tmp_path):
+    runaway = process(start(), call("call", "process", loop=loop("=items")), process_id="runaway")
+    with NodeProcess(tmp_path / "data", "--view", "yes", "--memory-limit", "256") as node:
+        node.deploy(ONE_TASK, runaway)
+
+        node.create({"items": [0] * 5000, "text": "x" * 500_000}, "runaway")
+
+        node.wait_until(lambda: b"flowplane_engine_incidents 1" in node.request("/metrics")[1])
+        status = json.loads(node.request("/status?load=true")[1])
+        assert status["memory_percent"] < 100 * status["memory_bytes"] // (256 * MEGABYTE)
 
 
 # The smallest size, as the chart and a local region start it.
