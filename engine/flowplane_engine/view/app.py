@@ -135,7 +135,7 @@ class View:
         )
         self.exports = Exports(database, self.follower, settings, store)
         self.sources = Sources(
-            Dependencies(self.events, self.follower, settings, self.node, self._append_for_source), store
+            Dependencies(self.events, self.follower, settings, self.node, self.cells, self._append_for_source), store
         )
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
         catalogue = ConnectorCatalogue(database, read_models, self.cells)

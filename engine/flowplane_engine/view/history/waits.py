@@ -9,6 +9,7 @@ from flowplane_engine.core.records.causes import MessageReceipt
 from flowplane_engine.view.history.aggregates import Change
 from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.view.history.kept_files import ENCODED_PREFIX, note_message, release_message
+from flowplane_engine.view.history.message_ids import SOURCE_ID_LENGTH, digest_message
 from flowplane_engine.view.history.row_buffer import WaitRow
 from flowplane_engine.view.history.tables.database import key_range
 from flowplane_engine.view.history.tables.failure_details import ADD_FAILURE_DETAILS
@@ -298,6 +299,9 @@ class Waits:
             "INSERT OR IGNORE INTO messages VALUES (?, ?, ?, 'buffered', ?, ?, NULL)",
             (event.key, _cut(event.name), _cut(event.correlation_key), self._elements.now, event.expires_at),
         )
+        if len(event.message_id) == SOURCE_ID_LENGTH:
+            digest = digest_message(event.name, event.correlation_key, event.message_id)
+            self._execute("REPLACE INTO message_ids VALUES (?, ?)", (event.key, digest))
 
     def _correlate_message(self, event: e.MessageCorrelated) -> None:
         values = self._elements.now, event.key

@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.cells import CellViews
     from flowplane_engine.view.node_client.client import NodeClient
 
 
@@ -20,4 +21,5 @@ class Dependencies(NamedTuple):
     follower: Follower
     settings: ViewSettings
     node: NodeClient
+    cells: CellViews
     append_events: Callable[[bytes], Awaitable[None]]

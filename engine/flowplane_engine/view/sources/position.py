@@ -49,7 +49,7 @@ class Tally(msgspec.Struct):
         passed: the records ahead whose messages the engine has, so that the source jumps over them.
         rewound, recovered: the records that it was told to read again, and those of them that were missed.
         publishing, publishing_since: the records of an unfinished page, whose messages the engine may have.
-        repetition: the last time that such records were published again after their time to live.
+        repetition: the last time that such records were published without knowing whether the engine had them.
         rewind_count: the source's own count when the offsets last followed it, or None if that is not known.
     """
 

@@ -14,6 +14,7 @@ from flowplane_engine.languages.feel import Context, EvaluationError, decode_jso
 from flowplane_engine.protocol.events.cloudevents import MAX_AHEAD_MS, MAX_EVENT_BYTES, InvalidEvent, read_events
 from flowplane_engine.support.key_paths import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.support.times import SECOND
+from flowplane_engine.view.history.message_ids import SOURCE_ID_LENGTH
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.sources.formats import explain_format, strip_prefix
 from flowplane_engine.view.sources.source import HEADER_PREFIX, MessageRule
@@ -126,7 +127,7 @@ def _read_event(event: Event) -> _Content:
 
 
 def _name_message(*parts: str | int) -> str:
-    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:32]
+    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:SOURCE_ID_LENGTH]
 
 
 def _to_message(content: _Content, record: Record, rule: MessageRule) -> commands.Message:

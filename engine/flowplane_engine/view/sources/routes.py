@@ -5,6 +5,7 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
+import msgspec
 from msgspec.structs import asdict, replace
 
 from flowplane_engine.protocol.erasures import Erasure
@@ -17,11 +18,13 @@ from flowplane_engine.protocol.routes.changes import (
 )
 from flowplane_engine.protocol.routes.declaration import Router, Since, Spread
 from flowplane_engine.protocol.types import Json
-from flowplane_engine.support.times import to_datetime
+from flowplane_engine.support.times import DAY, to_datetime
 from flowplane_engine.view.destinations.kafka.settings import clean_topic
 from flowplane_engine.view.events.schemas import FIRST_EVENTS
+from flowplane_engine.view.history.message_ids import look_up_message
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.probes import Inconclusive, Probed
+from flowplane_engine.view.queries.cell_functions import BETWEEN_CELLS
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.view.sources import schemas
 from flowplane_engine.view.sources.source import MessageRule, Source
@@ -29,6 +32,7 @@ from flowplane_engine.view.sources.sources import MAX_SOURCES
 
 if TYPE_CHECKING:
     from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.settings.retention import Retention
     from flowplane_engine.view.sources.reader import Reader
     from flowplane_engine.view.sources.sources import Sources
 
@@ -42,6 +46,7 @@ class _Erasures(Protocol):
 
 class _View(ReadSide, Protocol):
     events: EventStore
+    retention: Retention
     sources: Sources
 
     @property
@@ -230,6 +235,14 @@ def dismiss_missed_records(request: _Request) -> None:
     """Do without the records whose messages a restore has taken back."""
     with _find_reader(request).position.advancing({}) as tally:
         tally.missed = []
+
+
+@route("POST", "/published-messages", **BETWEEN_CELLS)
+def _find_published(request: _Request) -> str:
+    digest, since = msgspec.json.decode(request.body, type=tuple[bytes, int])
+    view = request.view
+    retained_since = view.follower.progress.now - view.retention.periods.message_days * DAY
+    return look_up_message(request.database, digest, since, retained_since)
 
 
 def _read_target(body: schemas.SourceRewind, reader: Reader, now: int) -> int | None:

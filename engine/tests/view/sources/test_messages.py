@@ -3,11 +3,15 @@
 import base64
 import json
 import shutil
+import sqlite3
 import time
+from contextlib import closing, contextmanager
 
 import pytest
+from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.view.destinations.kafka.client import Partition
 from flowplane_engine.view.destinations.kafka.consumer import Record
+from flowplane_engine.view.history.tables.gaps import add_gap
 from flowplane_engine.view.node_client.commands import publish_message
 from flowplane_engine.view.sources.records import Unusable, to_messages
 from flowplane_engine.view.sources.source import MessageRule
@@ -25,6 +29,10 @@ NEVER_FINISHING_A_PAGE = """
 from flowplane_engine.view.sources.kinds import MessageReader
 publish = MessageReader._publish
 MessageReader._publish = lambda *arguments: asyncio.gather(publish(*arguments), asyncio.Event().wait())
+"""
+WITH_LAGGING_OFFSETS = f"""{NEVER_FINISHING_A_PAGE}
+note = MessageReader._note_publishing
+MessageReader._note_publishing = lambda reader, _: note(reader, [])
 """
 FAILING_SLOWLY_ONCE = """
 from flowplane_engine.view.node_client.client import NodeClient, Reply
@@ -213,27 +221,45 @@ def test_a_source_waits_while_the_engine_is_full(tmp_path, kafka):
         client.wait_for(source, state="current", taken_count=2, skipped_count=0)
 
 
-@pytest.mark.parametrize(("seconds", "is_repeated"), [(1, True), (600, False)])
-def test_a_page_that_is_repeated_after_its_time_to_live_is_reported(tmp_path, kafka, seconds, is_repeated):
+@contextmanager
+def crash_after_one_of_two(folder, kafka, program=NEVER_FINISHING_A_PAGE, seconds=1):
+    """Yield a node that has been down for a second, its client and its source."""
     kafka.send(topic := kafka.create_topic(), b"{}", b"{}")
-    with (
-        NodeProcess(tmp_path / "data", *OPTIONS, program=with_view(NEVER_FINISHING_A_PAGE)) as node,
-        SourceClient(node, kafka) as client,
-    ):
+    with NodeProcess(folder, *OPTIONS, program=with_view(program)) as node, SourceClient(node, kafka) as client:
         client.deploy(COUNTED)
         source = client.add(topic, message={"name": "count", "time_to_live_seconds": seconds}, start="earliest")
         wait_until(node.instances_started)
         node.kill()
         time.sleep(1)
+        yield node, client, source
+
+
+@pytest.mark.parametrize(
+    ("program", "seconds"),
+    [(NEVER_FINISHING_A_PAGE, 600), (NEVER_FINISHING_A_PAGE, 1), (WITH_LAGGING_OFFSETS, 1)],
+    ids=["alive", "expired", "lagging"],
+)
+def test_an_interrupted_page_starts_each_instance_once(tmp_path, kafka, program, seconds):
+    with crash_after_one_of_two(tmp_path / "data", kafka, program, seconds) as (node, client, source):
+        node.start("-m", "flowplane_engine")
+
+        client.wait_for(source, state="current", taken_count=1, repeated_count=1, warnings=[])
+        assert node.instances_started() == 2
+
+
+def test_an_interrupted_page_is_reported_if_the_history_has_a_gap(tmp_path, kafka):
+    with crash_after_one_of_two(tmp_path / "data", kafka) as (node, client, source):
+        with closing(sqlite3.connect(tmp_path / "data" / "view" / "view.db", isolation_level=None)) as database:
+            add_gap(database, "history", 0, read_wall_ms())
 
         node.start("-m", "flowplane_engine")
 
-        warnings = client.wait_for(source, state="current", taken_count=1 + is_repeated)["warnings"]
-        assert (f"offsets 0 to 1 in partition 0 of {topic}" in str(warnings)) is is_repeated
+        warnings = client.wait_for(source, state="current", taken_count=1)["warnings"]
+        assert "offsets 0 to 1 in partition 0" in str(warnings)
 
 
-@pytest.mark.parametrize(("title", "is_repeated"), [("UNAVAILABLE", True), ("RESOURCE_EXHAUSTED", False)])
-def test_a_retry_after_the_time_to_live_is_reported_if_a_reply_was_lost(tmp_path, kafka, title, is_repeated):
+@pytest.mark.parametrize(("title", "count"), [("UNAVAILABLE", "repeated_count"), ("RESOURCE_EXHAUSTED", "taken_count")])
+def test_a_retry_after_the_time_to_live_starts_one_instance(tmp_path, kafka, title, count):
     kafka.send(topic := kafka.create_topic(), b"{}")
     program = with_view(FAILING_SLOWLY_ONCE.replace("TITLE", title))
     with NodeProcess(tmp_path / "data", *OPTIONS, program=program) as node, SourceClient(node, kafka) as client:
@@ -241,6 +267,5 @@ def test_a_retry_after_the_time_to_live_is_reported_if_a_reply_was_lost(tmp_path
 
         source = client.add(topic, message={"name": "count", "time_to_live_seconds": 1}, start="earliest")
 
-        warnings = client.wait_for(source, state="current", taken_count=1)["warnings"]
-        assert (f"offsets 0 to 0 in partition 0 of {topic}" in str(warnings)) is is_repeated
-        assert node.instances_started() == 1 + is_repeated
+        client.wait_for(source, state="current", warnings=[], **{count: 1})
+        assert node.instances_started() == 1

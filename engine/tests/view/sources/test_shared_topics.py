@@ -15,7 +15,7 @@ from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.node.rest.client import assert_refused
 from tests.view.settings import change
-from tests.view.sources.reading import OPTIONS, SourceClient
+from tests.view.sources.reading import OPTIONS, SourceClient, event
 
 __all__ = ["prefix", "store"]
 
@@ -136,6 +136,20 @@ def test_two_cells_get_each_record_once_through_a_restore_and_its_rollback(tmp_p
         client.wait_for(source, has_missed_records=True)
         assert rewind(client, source, to_backup=True) == 3
         assert wait_for_numbers(cluster, 7) == list(range(7))
+
+
+def test_the_first_records_after_a_restart_are_looked_up_in_both_cells(tmp_path, kafka):
+    records = [event(n, kind="placed", subject=key_at(n % 2 + 1, 2, n)) for n in range(3)]
+    kafka.send(topic := kafka.create_topic(), *records[:2])
+    with Cells(tmp_path, *OPTIONS) as cluster, SourceClient(cluster.nodes[1], kafka) as client:
+        client.deploy(ORDERS)
+        source = client.add(topic, message={"correlation_key": "subject", "time_to_live_seconds": 1}, start="earliest")
+        client.wait_for(source, taken_count=2)
+        restart_all(cluster, *OPTIONS)
+
+        kafka.send(topic, *records)
+
+        client.wait_for(source, taken_count=3, repeated_count=2)
 
 
 @pytest.mark.timeout(900)

@@ -52,7 +52,7 @@ def test_an_event_is_received_at_its_arrival_although_the_node_is_idle(scenario,
     async def append(record):
         await view.event_follower.take(Appended("log", 1, record))
 
-    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None, append), None)
+    reader = EventReader(source, Dependencies(view.events, view.follower, view.settings, None, None, append), None)
     later = time.monotonic() + 4
     monkeypatch.setattr(time, "monotonic", lambda: later)
 
@@ -69,7 +69,7 @@ def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
     reader = MessageReader(
-        source, Dependencies(view.events, view.follower, view.settings, NodeClient(send_command), None), None
+        source, Dependencies(view.events, view.follower, view.settings, NodeClient(send_command), None, None), None
     )
     with pytest.raises(ChannelClosed):
         asyncio.run(reader._take(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1})))

@@ -206,6 +206,15 @@ MIGRATIONS: Final = {
     86: Migration(failure_details.TABLES, statements=failure_details.STATEMENTS),
     # The instances that an import has discarded, until `retention.delete_discarded` deletes them.
     87: Migration(tables={"discarded_copies": "(instance INTEGER PRIMARY KEY, time INT)"}),
+    # See `view.history.message_ids`.
+    88: Migration(
+        tables={"message_ids": "(key INTEGER PRIMARY KEY, digest BLOB)"},
+        statements=(
+            "CREATE INDEX message_ids_by_digest ON message_ids (digest)",
+            """CREATE TRIGGER IF NOT EXISTS delete_message_id AFTER DELETE ON messages
+                BEGIN DELETE FROM message_ids WHERE key = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.
