@@ -15,7 +15,7 @@ from django.db.models.functions import Greatest, Now
 from common.errors import Conflict, NotFound
 from provisioning import policy
 from provisioning.backends.base import FoundCluster
-from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
+from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason, Stage
 from provisioning.domain.layouts import backup_numbers
 from provisioning.domain.releases import is_managed
 from provisioning.domain.spec import Lifecycle
@@ -345,6 +345,11 @@ def adopt(*, actor: Actor, orphan_id: UUID) -> Cluster:
         )
         tenancy.set_audience_suspended(row.audience_id, is_suspended=bool(row.suspension_reason))
         row.cleanup_due_at = Now() if row.archive_days else None
+        # A manifest has neither setting, and the team may rely on both.
+        row.is_protected = row.stage == Stage.PROD
+        if IN_STORE in entry.found:
+            row.backup_every_hours = 24
+            row.backup_due_at = Now()
         row.save(force_insert=True)
     if row.data_source is not None:
         _save_source(row.data_source)

@@ -42,7 +42,7 @@ MAX_RECORDED_CREDENTIALS = 5000
 _FAST_FORWARDED_TOKEN = Greatest(F("fencing_token") + 1, Cast(Extract(Now(), "epoch"), BigIntegerField()))
 
 # `operator.lost_withdrawals.repeat_withdrawals`. It is passed in, because operators' actions depend on this module.
-_Repeat = Callable[[Mapping[str, list[str]]], list[list[str]]]
+_Repeat = Callable[[Mapping[str, Any]], list[list[str]]]
 
 
 def record_action() -> None:

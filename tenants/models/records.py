@@ -12,6 +12,22 @@ from tenants.models.organizations import (
 )
 from tenants.scoping import OrganizationQuerySet
 
+# The actions that can leave a person or a credential with fewer rights.
+CHANGES_OF_RIGHTS = (
+    "credential.changed",
+    "group.deleted",
+    "group.limits_changed",
+    "group.member_added",
+    "group.member_removed",
+    "group.role_changed",
+    "invitation.revoked",
+    "member.limits_changed",
+    "member.role_changed",
+    "operator.operatortoken.removed",
+    "operator.user.changed",
+    "scim_token.revoked",
+)
+
 
 class AuditEvent(models.Model):
     """An audit event, written in the same transaction as its change. Never deleted; only a closure pseudonymizes it.
@@ -39,6 +55,7 @@ class AuditEvent(models.Model):
             models.Index(fields=["organization", "-at", "-id"], name="audit_newest_first"),
             models.Index(fields=["at"], name="audit_at"),
             models.Index(fields=["at"], condition=models.Q(action="member.removed"), name="audit_removals"),
+            models.Index(fields=["at"], condition=models.Q(action__in=CHANGES_OF_RIGHTS), name="audit_rights"),
         ]
 
     def __str__(self) -> str:

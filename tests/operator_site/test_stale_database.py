@@ -1,6 +1,7 @@
 """What Flowplane repeats by itself after its database has lost changes."""
 
 from contextlib import contextmanager
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
@@ -12,13 +13,20 @@ from provisioning import services
 from provisioning.models import Installation, Orphan, Region
 from provisioning.reconciler import periodic
 from provisioning.services import orphans
+from provisioning.services.cluster.schedules import start_due_backups
+from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM
 from tenants.admin.display import page_of
-from tenants.models import AuditEvent, Membership
+from tenants.db_time import database_now
+from tenants.limits import Limits
+from tenants.models import AuditEvent, Membership, OperatorToken, ScimToken, User
 from tenants.roles import Role
+from tenants.services import groups
+from tenants.services.federation import scim_tokens
+from tenants.services.limits import limit_group, limit_member
 from tenants.services.revocations import list_revocations, revoke_all_tokens
-from tests.factories import make_credential, make_person
+from tests.factories import make_credential, make_person, make_user
 from tests.operator_site.operators import act
 from tests.provisioning.conftest import cluster_request, fake_local_region
 from tests.provisioning.helpers import create_backup, create_healthy, reconcile_now, reconcile_until_idle, reloaded
@@ -26,6 +34,8 @@ from tests.provisioning.helpers import create_backup, create_healthy, reconcile_
 __all__ = ["fake_local_region"]
 
 pytestmark = [pytest.mark.django_db, pytest.mark.usefixtures("fake_local_region")]
+
+ONLY_DEV = Limits(stages=frozenset({"dev"}))
 
 
 @pytest.fixture
@@ -85,6 +95,140 @@ def test_a_removed_member_who_is_the_owner_again_is_reported(site, alice, cluste
         tenancy.remove_member(actor=alice.actor, membership_id=alice.membership.pk)
 
     assert str(alice.membership.pk) in site.get(page_of(Installation.objects.get())).text
+
+
+@pytest.fixture
+def developer(alice, cluster):
+    return make_person(alice.organization, role=Role.DEVELOPER).membership
+
+
+@pytest.fixture
+def admins(alice, developer):
+    """A group that makes the developer an admin."""
+    group = groups.create_group(actor=alice.actor, name="Admins", role=Role.ADMIN)
+    groups.add_to_group(actor=alice.actor, group_id=group.pk, membership_id=developer.pk)
+    return group
+
+
+@pytest.mark.parametrize(("lost", "expected"), [(Role.VIEWER, Role.VIEWER), (Role.ADMIN, Role.DEVELOPER)])
+def test_a_role_is_lowered_again_but_not_raised(alice, developer, lost, expected):
+    with lost_changes():
+        tenancy.change_role(actor=alice.actor, membership_id=developer.pk, role=lost)
+
+    developer.refresh_from_db()
+    assert developer.role == expected
+
+
+@pytest.mark.parametrize("change", ["left", "deleted", "lowered", "no role"])
+def test_the_role_from_a_group_is_taken_again(alice, developer, admins, change):
+    target = {"actor": alice.actor, "group_id": admins.pk}
+
+    with lost_changes():
+        if change == "left":
+            groups.remove_from_group(**target, membership_id=developer.pk)
+        elif change == "deleted":
+            groups.delete_group(**target)
+        else:
+            groups.set_group_role(**target, role=Role.DEVELOPER if change == "lowered" else None)
+
+    developer.refresh_from_db()
+    assert developer.role == Role.DEVELOPER
+
+
+@pytest.mark.parametrize("through", ["member", "group", "new group"])
+def test_a_member_is_limited_again_and_keeps_the_role(alice, developer, admins, through):
+    with lost_changes():
+        if through == "member":
+            limit_member(actor=alice.actor, membership_id=developer.pk, limits=ONLY_DEV)
+        elif through == "group":
+            limit_group(actor=alice.actor, group_id=admins.pk, limits=ONLY_DEV)
+        else:
+            group = groups.create_group(actor=alice.actor, name="Guests", limits=ONLY_DEV)
+            groups.add_to_group(actor=alice.actor, group_id=group.pk, membership_id=developer.pk)
+
+    developer.refresh_from_db()
+    assert developer.effective_limits == ONLY_DEV
+    assert developer.role == Role.ADMIN
+
+
+def test_a_lost_transfer_of_ownership_is_reported(site, alice, developer):
+    with lost_changes():
+        tenancy.transfer_ownership(actor=alice.actor, membership_id=developer.pk, count_free=lambda *_: 0)
+
+    assert str(alice.membership.pk) in site.get(page_of(Installation.objects.get())).text
+
+
+def lose_change_of(user, **fields):
+    with lost_changes():
+        User.objects.filter(pk=user.pk).update(**fields)
+        audit.record(SYSTEM, action="operator.user.changed", target=user)
+    user.refresh_from_db()
+
+
+@pytest.mark.parametrize(("name", "value"), [("is_active", False), ("is_staff", False), ("operator_roles", ["fleet"])])
+def test_an_account_loses_its_rights_again(operator, cluster, name, value):
+    make_user(is_staff=True, is_superuser=True)
+
+    lose_change_of(operator, **{name: value})
+
+    assert getattr(operator, name) == value
+
+
+def test_the_last_operator_is_reported_instead_of_locked_out(site, operator, cluster):
+    lose_change_of(operator, is_active=False)
+
+    assert "no other superuser is left" in site.get(page_of(Installation.objects.get())).text
+
+
+def test_an_invitation_is_revoked_again(alice, cluster):
+    invitation = tenancy.invite_member(actor=alice.actor, email="x@example.com", role="admin", member_limit=lambda _: 9)
+
+    with lost_changes():
+        tenancy.revoke_invitation(actor=alice.actor, invitation_id=invitation.pk)
+
+    invitation.refresh_from_db()
+    assert invitation.revoked_at
+
+
+def test_a_scim_token_is_revoked_again(alice, cluster):
+    token, _ = scim_tokens.create_token(actor=alice.actor, name="Directory")
+
+    with lost_changes():
+        scim_tokens.revoke_token(actor=alice.actor, token_id=token.pk)
+
+    assert not ScimToken.objects.exists()
+
+
+def test_an_operator_token_is_revoked_again(site, operator, cluster):
+    token = OperatorToken.objects.create(owner=operator, name="CI", roles=["viewer"], expires_at=Now() + timedelta(1))
+
+    with lost_changes():
+        site.post(reverse("admin:tenants_operatortoken_delete", args=[token.pk]), {"post": "yes"})
+
+    assert not OperatorToken.objects.exists()
+
+
+def test_a_credential_loses_its_scopes_again(alice, cluster):
+    credential = make_credential(alice, audience_id=cluster.pk).credential
+
+    with lost_changes():
+        tenancy.update_credential(actor=alice.actor, credential_id=credential.pk, scopes=["jobs:work"])
+
+    credential.refresh_from_db()
+    assert credential.scopes == ["jobs:work"]
+    assert list_revocations(cluster.pk)
+
+
+def test_a_credential_gets_its_limits_and_its_expiry_again(alice, cluster):
+    credential = make_credential(alice, scopes=["clusters:read"]).credential
+    tomorrow = database_now() + timedelta(days=1)
+
+    with lost_changes():
+        tenancy.update_credential(actor=alice.actor, credential_id=credential.pk, limits=ONLY_DEV, expires_at=tomorrow)
+
+    credential.refresh_from_db()
+    assert credential.limits == ONLY_DEV.to_json()
+    assert credential.expires_at == tomorrow
 
 
 @pytest.mark.parametrize("target", ["cluster", "organization"])
@@ -190,6 +334,29 @@ def test_an_orphan_with_the_data_of_a_cluster_that_is_gone_is_adopted(alice, reg
     orphans.adopt(actor=SYSTEM, orphan_id=Orphan.objects.get(cluster_id=lost.pk).pk)
 
     assert reloaded(lost).data_source.cluster.pk == gone
+
+
+@pytest.mark.parametrize(("stage", "is_protected"), [("dev", False), ("prod", True)])
+def test_only_an_orphan_in_production_is_adopted_as_protected(alice, region, stage, is_protected):
+    with lost_changes():
+        lost = create_healthy(alice, cluster_request(stage=stage))
+    periodic.take_inventories()
+
+    orphans.adopt(actor=SYSTEM, orphan_id=Orphan.objects.get().pk)
+
+    assert reloaded(lost).is_protected is is_protected
+    assert reloaded(lost).backup_every_hours == 0
+
+
+def test_an_orphan_with_backups_is_backed_up_after_its_adoption(alice, region):
+    with lost_changes():
+        lost = create_healthy(alice, cluster_request())
+    orphans.record_found(lost.region, orphans.add_stored(lost.region, list(region.inventory()), {lost.pk}))
+
+    orphans.adopt(actor=SYSTEM, orphan_id=Orphan.objects.get().pk)
+    reconcile_now(lost, 3)
+
+    assert start_due_backups() == 1
 
 
 def test_unpausing_a_stopped_cluster_revives_no_tokens(site, alice, cluster, region):

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from datetime import timedelta
 from typing import Any
-from uuid import UUID
 
 from django.db import transaction
 from django.db.models import QuerySet, TextField, Value
@@ -15,12 +13,11 @@ from django.db.models.functions import Cast, Now
 from common.errors import ControlPlaneError
 from provisioning.models import Cluster
 from provisioning.services.operator import suspensions
+from provisioning.services.operator.lost_restrictions import act_in, list_rights, repeat_restrictions
 from provisioning.services.operator.run import ActionRun
 from tenants import audit
-from tenants.actor import SYSTEM, Actor
 from tenants.errors import DEBT_REASON
 from tenants.models import AuditEvent, Credential, CredentialSecret, Membership, Organization
-from tenants.roles import Permission
 from tenants.services import credentials
 from tenants.services.organizations import remove_member
 
@@ -29,8 +26,8 @@ RESTORED_SUSPENSION = "It was suspended before Flowplane’s database was restor
 _NO_OPERATORS_REASON = ("", DEBT_REASON)
 
 
-def list_withdrawals(span: timedelta, *, limit: int) -> dict[str, list[str]]:
-    """Return the ids of what has lost its access lately, or is suspended by an operator, by kind. One query."""
+def list_withdrawals(span: timedelta, *, limit: int) -> dict[str, Any]:
+    """Return by kind the ids of what has lost its access lately or is suspended by an operator, and the `rights`."""
     since = Now() - span
     removals = AuditEvent.objects.filter(action="member.removed", at__gt=since).order_by("-at")
     rows: dict[str, QuerySet[Any]] = {
@@ -44,10 +41,10 @@ def list_withdrawals(span: timedelta, *, limit: int) -> dict[str, list[str]]:
     withdrawals: dict[str, list[str]] = {}
     for kind, key in removals.values_list(Value("member"), "target_id")[:limit].union(*others):
         withdrawals.setdefault(kind, []).append(key)
-    return withdrawals
+    return {**withdrawals, "rights": list_rights(span, limit=limit)}
 
 
-def repeat_withdrawals(withdrawals: Mapping[str, list[str]]) -> list[list[str]]:
+def repeat_withdrawals(withdrawals: Mapping[str, Any]) -> list[list[str]]:
     """Repeat those that this database lacks. Return the kind, the id and the obstacle of each that needs a person."""
     live = Credential.objects.filter(revoked_at=None)
     # A credential takes along those that it has created, which are younger.
@@ -67,31 +64,27 @@ def repeat_withdrawals(withdrawals: Mapping[str, list[str]]) -> list[list[str]]:
                     repeat(row)
             except ControlPlaneError as error:
                 failures.append([kind, str(row.pk), error.message])
-    return failures
-
-
-def _act_in(organization_id: UUID) -> Actor:
-    return replace(SYSTEM, organization_id=organization_id, permissions=frozenset(Permission))
+    return failures + repeat_restrictions(withdrawals.get("rights", {}))
 
 
 def _revoke_credential(row: Credential) -> None:
-    credentials.revoke_credential(actor=_act_in(row.organization_id), credential_id=row.pk)
+    credentials.revoke_credential(actor=act_in(row.organization_id), credential_id=row.pk)
 
 
 def _disable_credential(row: Credential) -> None:
-    credentials.update_credential(actor=_act_in(row.organization_id), credential_id=row.pk, is_disabled=True)
+    credentials.update_credential(actor=act_in(row.organization_id), credential_id=row.pk, is_disabled=True)
 
 
 def _revoke_secret(row: CredentialSecret) -> None:
-    credentials.revoke_secret(actor=_act_in(row.organization_id), credential_id=row.credential_id, secret_id=row.pk)
+    credentials.revoke_secret(actor=act_in(row.organization_id), credential_id=row.credential_id, secret_id=row.pk)
 
 
 def _remove_member(row: Membership) -> None:
-    remove_member(actor=_act_in(row.organization_id), membership_id=row.pk)
+    remove_member(actor=act_in(row.organization_id), membership_id=row.pk)
 
 
 def _suspend(row: Cluster | Organization) -> None:
-    actor = _act_in(row.organization_id if isinstance(row, Cluster) else row.pk)
+    actor = act_in(row.organization_id if isinstance(row, Cluster) else row.pk)
     run = ActionRun(actor, RESTORED_SUSPENSION, is_dry_run=False)
     if isinstance(row, Cluster):
         suspensions.suspend_cluster(run, row)
