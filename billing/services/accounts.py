@@ -14,7 +14,7 @@ from django.db import transaction
 from django.db.models import Exists, OuterRef, Q
 
 from billing.entitlements import plan_of
-from billing.models import Adjustment, BillingAccount, Plan, PriceBook, Resource
+from billing.models import Adjustment, BillingAccount, Budget, Plan, PriceBook, Resource
 from billing.plans import PlanTerms
 from billing.pricing.parties import clean_details, drop_repeated_addresses
 from billing.pricing.periods import Period
@@ -87,7 +87,13 @@ def _set_field(account: BillingAccount, field: str, value: object) -> None:
 
 
 def check_currency(*, organization_id: UUID, currency: str, is_agreed: bool) -> None:
-    """Raise `InvalidRequest` if the organization's plan has prices, but none in this currency or none it agreed to."""
+    """Raise `InvalidRequest` if this currency lacks prices or an agreement, or would switch an armed budget off."""
+    if Budget.objects.filter(organization=organization_id, armed_at__isnull=False).exclude(currency=currency).exists():
+        message = (
+            f"The organization’s budget is armed, and would suspend nothing in {currency}. Ask the organization to "
+            "disarm it, and to set it again once the new currency applies."
+        )
+        raise InvalidRequest(message, field="currency")
     has_prices = _require_prices(organization_id, plan_of(organization_id), currency, field="currency")
     if (
         has_prices

@@ -12,9 +12,9 @@ from billing.enums import Meter
 from billing.models import BillingAccount, Budget, ClosedPeriod
 from billing.selectors.budgets import get_budget, list_organizations_over_budget
 from billing.selectors.simulations import simulate_last_month
-from billing.services import budget_evaluation, budgets
+from billing.services import accounts, budget_evaluation, budgets
 from billing.services.usage import rollup
-from common.errors import Conflict, NotPermitted
+from common.errors import Conflict, InvalidRequest, NotPermitted
 from tenants import mail
 from tenants.models import AuditEvent, OutgoingMail
 from tenants.roles import Role
@@ -98,6 +98,13 @@ def test_a_budget_in_another_currency_fires_nothing(acorn, alice, resource):
     Budget.objects.update(currency="JPY")
 
     assert evaluate(START) == []
+
+
+def test_an_armed_budget_prevents_a_change_of_currency(acorn, alice, resource):
+    make_budget(alice, "100 spent suspend", now=START, is_armed=True)
+
+    with pytest.raises(InvalidRequest, match="budget is armed"):
+        accounts.check_currency(organization_id=acorn.pk, currency="JPY", is_agreed=True)
 
 
 def test_operators_see_who_is_over_this_month(acorn, alice, charlie, resource):
