@@ -55,8 +55,6 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
             load_incluster_config(client_configuration=configuration)  # type: ignore[no-untyped-call]
         else:
             _load_kubeconfig(kubeconfig, configuration)
-            if not (configuration.api_key or configuration.cert_file):
-                _refuse_failed_plugin(kubeconfig)
         if "://" not in str(configuration.host):
             raise ValueError("no server URL is configured")
         configuration.connection_pool_maxsize = 32
@@ -75,26 +73,20 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
 
 def _load_kubeconfig(kubeconfig: Path, configuration: Configuration) -> None:
     content = safe_load(kubeconfig.read_text())
-    plugin = value_at(_find_current_user(content), "exec")
+    user = _find_current_user(content)
+    plugin_name = value_at(user, "exec.command") or value_at(user, "auth-provider.name")
+    plugin = value_at(user, "exec")
     if isinstance(plugin, dict) and (timeout := shutil.which("timeout")):
         # The package would wait for ever for a plugin whose token service is silent.
         plugin["args"] = ["-s", "KILL", f"{PLUGIN_SECONDS:g}", plugin["command"], *(plugin.get("args") or ())]
         plugin["command"] = timeout
     loader = KubeConfigLoader(content, config_base_path=str(kubeconfig.absolute().parent))  # type: ignore[no-untyped-call]
     loader.load_and_set(configuration)  # type: ignore[no-untyped-call]
-
-
-def _refuse_failed_plugin(kubeconfig: Path) -> None:
-    """Raise `RegionUnreachable` if a kubeconfig that gave no credentials names a plugin.
-
-    The `kubernetes` package only logs a plugin's failure, and would send anonymous requests.
-    """
-    user = _find_current_user(safe_load(kubeconfig.read_text()))
-    plugin = value_at(user, "exec.command") or value_at(user, "auth-provider.name")
-    if plugin:
+    # The package only logs a plugin's failure, and would send anonymous requests.
+    if plugin_name and not (configuration.api_key or configuration.cert_file):
         raise RegionUnreachable(
-            f"The region's kubeconfig needs the credential plugin “{plugin}”, which is missing or has failed. Install "
-            "or repair the plugin, or use a ServiceAccount's token as docs/admin/kubernetes.md describes."
+            f"The region's kubeconfig needs the credential plugin “{plugin_name}”, which is missing or has failed. "
+            "Install or repair the plugin, or use a ServiceAccount's token as docs/admin/kubernetes.md describes."
         )
 
 
