@@ -109,6 +109,11 @@ SIZES = (
     SizeEntry("resilient-4-cells", "Resilient, 4 cells", 12, 12, 3, memory_mib=640, disk_mib=1024, cells=4),
     # Each cell is like `resilient-6`.
     SizeEntry("resilient-6-2-cells", "Resilient, 2 large cells", 6, 12, 3, 2048, 20480, cpu_millis=1000, cells=2),
+    # A cell has one node for each replica, so `resilient-10` reaches the second of these by way of the first.
+    SizeEntry("resilient-10-3-nodes", "Resilient, 10 partitions, 3 nodes", 3, 10, 3, 2048, 40960, cpu_millis=1000),
+    SizeEntry(
+        "resilient-10-2-cells", "Resilient, 2 cells, 20 partitions", 6, 20, 3, 2048, 40960, cpu_millis=1000, cells=2
+    ),
     # A node runs its commands on one core, so these use a machine with many. Each cell is like `small-plus`.
     SizeEntry("multicore-8", "Multicore, 8 cells", 8, 8, 1, memory_mib=1024, disk_mib=2048, cpu_millis=400, cells=8),
     # With these, each layout above can get more memory.
@@ -121,6 +126,20 @@ SIZES = (
     SizeEntry("resilient-4-cells-2g", "Resilient, 4 cells, 2 GiB", 12, 12, 3, 2048, 1024, cells=4),
     SizeEntry(
         "resilient-6-2-cells-4g", "Resilient, 2 large cells, 4 GiB", 6, 12, 3, 4096, 20480, cpu_millis=1000, cells=2
+    ),
+    SizeEntry(
+        "resilient-10-3-nodes-4g", "Resilient, 10 partitions, 3 nodes, 4 GiB", 3, 10, 3, 4096, 40960, cpu_millis=1000
+    ),
+    SizeEntry(
+        "resilient-10-2-cells-4g",
+        "Resilient, 2 cells, 20 partitions, 4 GiB",
+        6,
+        20,
+        3,
+        4096,
+        40960,
+        cpu_millis=1000,
+        cells=2,
     ),
     SizeEntry("multicore-8-2g", "Multicore, 8 cells, 2 GiB", 8, 8, 1, 2048, 2048, cpu_millis=400, cells=8),
 )

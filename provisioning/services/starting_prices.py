@@ -33,6 +33,10 @@ _HOURLY = {
     "resilient-4-cells-2g": 168,
     "resilient-6-2-cells": 108,
     "resilient-6-2-cells-4g": 168,
+    "resilient-10-3-nodes": 54,
+    "resilient-10-3-nodes-4g": 84,
+    "resilient-10-2-cells": 108,
+    "resilient-10-2-cells-4g": 168,
     "multicore-8-2g": 128,
     "": 28,
 }

@@ -93,7 +93,7 @@ def test_a_deletion_has_one_button_that_undoes_it(browser: Browser, alice: Perso
 
 def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, alice: Person) -> None:
     fields = browser(alice).get(page("cluster_new")).context["form"].fields
-    assert [slug for slug, _ in fields["plan_type"].choices][-18:] == [
+    assert [slug for slug, _ in fields["plan_type"].choices][-22:] == [
         "resilient",
         "resilient-4",
         "resilient-plus",
@@ -101,17 +101,21 @@ def test_sizes_are_ascending_and_one_release_is_the_default(browser: Browser, al
         "large",
         "resilient-2g",
         "resilient-6",
+        "resilient-10-3-nodes",
         "resilient-4-cells",
         "multicore-8",
         "resilient-plus-2g",
         "resilient-10",
         "resilient-2-cells-2g",
         "resilient-6-4g",
+        "resilient-10-3-nodes-4g",
         "resilient-6-2-cells",
+        "resilient-10-2-cells",
         "multicore-8-2g",
         "resilient-10-4g",
         "resilient-4-cells-2g",
         "resilient-6-2-cells-4g",
+        "resilient-10-2-cells-4g",
     ]
     assert [label for _, label in fields["release"].choices] == [
         f"Stable: {CURRENT_RELEASE} (default)",

@@ -19,6 +19,7 @@ LATER_SIZES = frozenset(
     | {"single-8g", "resilient-2g", "resilient-plus-2g", "resilient-6-4g", "resilient-10-4g"}
     | {"resilient-2-cells-2g", "resilient-4-cells-2g", "multicore-8-2g"}
     | {"resilient-6-2-cells", "resilient-6-2-cells-4g"}
+    | {"resilient-10-3-nodes", "resilient-10-3-nodes-4g", "resilient-10-2-cells", "resilient-10-2-cells-4g"}
 )
 
 

@@ -93,6 +93,7 @@ def test_a_single_node_gets_one_cell_after_another(alice, region, create):
         ("resilient", "resilient-2-cells", "resilient-4-cells"),
         ("small", "multicore-8"),
         ("resilient-6", "resilient-6-2-cells"),
+        ("resilient-10", "resilient-10-3-nodes", "resilient-10-2-cells"),
     ],
 )
 def test_the_built_in_sizes_grow_into_each_other(alice, create, sizes):
