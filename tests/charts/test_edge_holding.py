@@ -86,7 +86,7 @@ async def running_region(folder, state, *, resolves_waker=True, is_watching=True
     async with waker, service, asyncio.timeout(60):
         with running_edge(folder, addresses, port, limit=limit, cluster_limit=200, waker_port=waker_port) as edge:
             region = Region(edge, engines, holder, waker, service, addresses)
-            await wait_until(lambda: region.reaches_waker() == resolves_waker)
+            await serve_until(lambda: region.reaches_waker() == resolves_waker)
             yield region
 
 
@@ -99,7 +99,8 @@ def run(tmp_path):
     return lambda state, scenario, **options: asyncio.run(in_region(state, scenario, options))
 
 
-async def wait_until(check):
+async def serve_until(check):
+    """Let the servers in this event loop work until the check passes, or the region's timeout ends the test."""
     while not check():
         await asyncio.sleep(0.05)
 
@@ -107,7 +108,7 @@ async def wait_until(check):
 def test_a_connection_calls_a_sleeper_and_waits_through_several_attempts(run):
     async def scenario(region):
         client = asyncio.create_task(region.connect())
-        await wait_until(lambda: region.count_retries() >= 3)
+        await serve_until(lambda: region.count_retries() >= 3)
         assert region.engines.find(LOOPBACK).is_called
 
         await region.become_ready()
@@ -120,7 +121,7 @@ def test_a_connection_calls_a_sleeper_and_waits_through_several_attempts(run):
 def test_a_restart_holds_a_hundred_connections_and_refuses_the_rest(run):
     async def scenario(region):
         clients = asyncio.gather(*(region.connect() for _ in range(105)))
-        await wait_until(lambda: region.holder.overflows >= 5)
+        await serve_until(lambda: region.holder.overflows >= 5)
 
         await region.become_ready()
 
@@ -146,7 +147,7 @@ def test_a_cluster_that_is_suspended_down_or_gone_is_refused_at_the_first_attemp
 def test_a_suspension_ends_the_wait_and_the_call(run):
     async def scenario(region):
         client = asyncio.create_task(region.connect())
-        await wait_until(lambda: region.holder.held)
+        await serve_until(lambda: region.holder.held)
 
         region.engines.set_state("orders", SUSPENDED)
 
@@ -164,7 +165,7 @@ def test_a_running_engine_needs_no_waker_and_the_edge_reports_its_lack(run):
 
         assert all(await asyncio.gather(*(region.connect() for _ in range(10))))
         assert region.count_retries() == 0
-        await wait_until(lambda: region.read("lacks_waker"))
+        await serve_until(lambda: region.read("lacks_waker"))
         assert await region.connect()
 
     run(READY, scenario)
@@ -173,7 +174,7 @@ def test_a_running_engine_needs_no_waker_and_the_edge_reports_its_lack(run):
 def test_without_a_waker_a_stopped_engine_gets_only_the_default_retries(run):
     async def scenario(region):
         region.waker.close()
-        await wait_until(lambda: not region.reaches_waker())
+        await serve_until(lambda: not region.reaches_waker())
 
         assert not await region.connect()
 
@@ -190,7 +191,7 @@ def test_the_edge_serves_without_the_wakers_name_and_finds_it_later(run):
 
         region.addresses[WAKER] = LOOPBACK
 
-        await wait_until(lambda: not region.read("lacks_waker"))
+        await serve_until(lambda: not region.read("lacks_waker"))
 
     run(READY, scenario, resolves_waker=False)
 
@@ -199,14 +200,14 @@ def test_the_edge_follows_the_waker_to_a_new_address(run):
     async def scenario(region):
         _, port = region.waker.sockets[0].getsockname()
         region.waker.close()
-        await wait_until(lambda: not region.reaches_waker())
+        await serve_until(lambda: not region.reaches_waker())
 
         async with await asyncio.start_server(region.holder.serve, "127.0.0.2", port):
             region.addresses[WAKER] = "127.0.0.2"
-            await wait_until(region.reaches_waker)
+            await serve_until(region.reaches_waker)
 
             client = asyncio.create_task(region.connect())
-            await wait_until(lambda: region.holder.held)
+            await serve_until(lambda: region.holder.held)
             await region.become_ready()
             assert await client
 
@@ -216,11 +217,11 @@ def test_the_edge_follows_the_waker_to_a_new_address(run):
 def test_a_call_that_wakes_nothing_is_reported_and_still_held(run):
     async def scenario(region):
         client = asyncio.create_task(region.connect())
-        await wait_until(lambda: region.count_retries() >= 3 and not region.read("lacks_waker"))
+        await serve_until(lambda: region.count_retries() >= 3 and not region.read("lacks_waker"))
 
         region.engines.find(LOOPBACK).called_at -= MAX_WAKE_SECONDS
 
-        await wait_until(lambda: region.read("lacks_waker"))
+        await serve_until(lambda: region.read("lacks_waker"))
         await region.become_ready()
         assert await client
 
@@ -230,7 +231,7 @@ def test_a_call_that_wakes_nothing_is_reported_and_still_held(run):
 @pytest.mark.parametrize(("state", "is_watching"), [(EngineState(wake_at=1), True), (ASLEEP, False)])
 def test_a_missed_wake_time_or_a_lost_watch_is_reported(run, state, is_watching):
     async def scenario(region):
-        await wait_until(lambda: region.read("lacks_waker"))
+        await serve_until(lambda: region.read("lacks_waker"))
 
         assert region.reaches_waker()
 
@@ -244,10 +245,10 @@ def test_a_busy_cluster_leaves_room_for_a_sleepers_first_call(run):
         region.engines.set_namespace("127.0.0.2", "busy")
         region.engines.set_state("busy", STARTING)
         crowd = asyncio.gather(*(region.connect(busy) for _ in range(21)))
-        await wait_until(lambda: region.holder.overflows)
+        await serve_until(lambda: region.holder.overflows)
 
         client = asyncio.create_task(region.connect())
-        await wait_until(lambda: region.engines.find(LOOPBACK).is_called)
+        await serve_until(lambda: region.engines.find(LOOPBACK).is_called)
         await region.become_ready()
 
         assert await client
@@ -262,10 +263,10 @@ def test_a_half_full_edge_holds_only_a_clusters_first_connections(run):
         with ExitStack() as others:
             for _ in range(100):
                 others.enter_context(socket.create_connection((LOOPBACK, region.edge.public)))
-            await wait_until(lambda: region.read("connections") == 100)
+            await serve_until(lambda: region.read("connections") == 100)
 
             clients = [asyncio.create_task(region.connect()) for _ in range(10)]
-            await wait_until(lambda: region.holder.held == 10)
+            await serve_until(lambda: region.holder.held == 10)
 
             assert not await region.connect()
         await region.become_ready()

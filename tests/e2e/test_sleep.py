@@ -3,6 +3,7 @@
 import re
 import time
 from datetime import UTC, datetime
+from functools import partial
 from itertools import chain
 from uuid import UUID, uuid4
 
@@ -13,6 +14,7 @@ from embedded.http_client import wait_for
 from embedded.supervision import PRODUCT
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
+from tests import waiting
 from tests.e2e.canaries import control_plane_files, find_canaries, postgres_dump, redis_keys
 from tests.e2e.engine import is_refused
 from tests.e2e.stack import POLL_SECONDS, topology
@@ -21,9 +23,7 @@ from tools.screenshots.sample_orders import SampleShop
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(1500)]
 
-
-def wait_until(condition, what):
-    return wait_for(lambda: condition() or None, seconds=90, what=what, min_pause=POLL_SECONDS)
+wait_until = partial(waiting.wait_until, seconds=90, min_pause=POLL_SECONDS)
 
 
 class Sleeper:

@@ -1,13 +1,14 @@
 """Each operation finds a real cluster asleep, keeps its work, and lets it sleep again."""
 
 from datetime import UTC, datetime
+from functools import partial
 from uuid import UUID
 
 import pytest
 
-from embedded.http_client import wait_for
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
+from tests import waiting
 from tests.e2e.clusters import LATER_RELEASES, connect, running_cluster
 from tests.e2e.conftest import later_releases
 from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS
@@ -17,9 +18,7 @@ from tests.provisioning.backends.ledger import retried
 
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1500)]
 
-
-def wait_until(condition, what):
-    return wait_for(lambda: condition() or None, seconds=TIMEOUT_SECONDS, what=what, min_pause=POLL_SECONDS)
+wait_until = partial(waiting.wait_until, seconds=TIMEOUT_SECONDS, min_pause=POLL_SECONDS)
 
 
 class Sleeper:

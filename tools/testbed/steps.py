@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import time
+from functools import partial
 from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
 from embedded.errors import SetupError
+from tools import waiting
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 # Most polls start kubectl, which takes CPU time from the component that is starting.
 POLL_SECONDS = 0.4
@@ -26,14 +28,4 @@ def step(description: str) -> Iterator[None]:
     print(f"{time.monotonic() - started:7.1f} s  {description}", flush=True)
 
 
-def wait_until(condition: Callable[[], bool], description: str, *, seconds: float) -> None:
-    """Poll until the condition is true.
-
-    Raises:
-        SetupError: the timeout expired.
-    """
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            raise SetupError(f"Timed out after {seconds:.0f} s waiting until {description}.")
-        time.sleep(POLL_SECONDS)
+wait_until = partial(waiting.wait_until, every=POLL_SECONDS, error=SetupError)

@@ -21,10 +21,11 @@ from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 from tests.chaos.machines import CLOCK_PATCH, NODES, freeze
 from tests.chaos.network import Router
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import ObservedCluster
 from tests.node.process import NodeQueries
 from tests.view.receiver import Receiver
+
+from tests.waiting import wait_until
 
 _MANAGEMENT_PORT = 9600
 

@@ -10,10 +10,11 @@ from pathlib import Path
 import pytest
 from tests.clients.issuer import CLIENT_ID, CLIENT_SECRET
 from tests.node.camunda7.client import CATCH_ERROR, EACH_TYPE, RECEIVE, REVIEW, Api, external, model, new_name, typed
-from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT
 from tests.npm_tools import BIN, provide_npm_packages
 from tests.servers.maven import java, provide_program
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.servers
 

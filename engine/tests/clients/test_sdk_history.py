@@ -6,7 +6,8 @@ import pytest
 from camunda_orchestration_sdk import errors, models
 from tests.languages.bpmn.build import call, end, exclusive, loop, service_task, user_task, when
 from tests.languages.dmn.build import decision, decision_task, decisions, literal, table
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 
 def begin(client, name, **variables):

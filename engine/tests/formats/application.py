@@ -5,8 +5,9 @@ from contextlib import suppress
 import httpx
 from tests.languages.bpmn import build as b
 from tests.languages.dmn.build import DISCOUNT
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
+
+from tests.waiting import wait_until
 
 # The first is in the snapshot, and the second only in the log.
 HALVES = "early", "late"

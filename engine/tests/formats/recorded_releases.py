@@ -19,11 +19,12 @@ from tests.formats.recorded import LAST_COMMITS, check_out, leave_orders
 from tests.languages.bpmn.build import end, process, service_task, start
 from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.settings import OPTIONS, add_draft, change, set_up
+
+from tests.waiting import wait_until
 
 # Releases before 1.7.0 cannot keep their history for as long as a recording must last.
 RECORDED_RELEASES = list(LAST_COMMITS)[list(LAST_COMMITS).index("1.7.0") :]

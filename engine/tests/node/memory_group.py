@@ -6,7 +6,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import psutil
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 MEGABYTE = 2**20
 

@@ -19,6 +19,8 @@ from pyzeebe.proto import gateway_pb2_grpc
 from tests.languages.bpmn.build import end, process, service_task, start
 from tests.node.forks import ROOT, Child
 
+from tests.waiting import wait_until
+
 ONE_TASK = process(start(), service_task("pay"), end())
 # A view would cost each test a further process. `--view yes` overrides this.
 NO_VIEW = {"FLOWPLANE_ENGINE_VIEW": "no"}
@@ -39,11 +41,6 @@ def run_command(*options):
     """Run the engine's command to its end."""
     command = [sys.executable, "-m", "flowplane_engine", *map(str, options)]
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=100, check=False)
-
-
-def back_off(waiting_since, min_seconds):
-    """Sleep for longer as a wait goes on, because each poll takes CPU time from the work that it waits for."""
-    time.sleep(min(min_seconds + (time.monotonic() - waiting_since) / 10, 0.25))
 
 
 def suspend(server):
@@ -154,16 +151,16 @@ class NodeProcess(NodeQueries):
         self.wait_until(lambda: self.request("/readyz")[0] == 200)
 
     def wait_until(self, condition, seconds=60):
-        started = time.monotonic()
-        while time.monotonic() < started + seconds:
-            try:
+        """The node's exit ends the wait."""
+
+        def check():
+            with suppress(OSError):
                 if condition():
-                    return
-            except OSError:
-                pass
+                    return True
             assert self.process.poll() is None, self.errors
-            back_off(started, 0.01)
-        raise AssertionError(f"Timed out waiting for the node: {self.errors}")
+            return False
+
+        wait_until(check, lambda: self.errors, seconds, min_pause=0.01)
 
     @property
     def errors(self):

@@ -3,10 +3,11 @@
 import pytest
 from tests.languages.bpmn.build import process, script_task, service_task, start
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 QUICK_SAMPLES = """
 from flowplane_engine.node.monitoring import load_meter

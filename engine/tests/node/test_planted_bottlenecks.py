@@ -6,9 +6,10 @@ import threading
 
 import pytest
 from tests.languages.bpmn.build import process, script_task, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.view.client import ViewClient, find_view
+
+from tests.waiting import wait_until
 
 # The node judges 3 s instead of 30.
 PROGRAM = """

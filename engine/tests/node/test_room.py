@@ -4,10 +4,11 @@ import json
 
 import pytest
 from flowplane_engine.node.view_host.history_limit import HistoryLimit
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
+
+from tests.waiting import wait_until
 
 MIB = 2**20
 

@@ -4,7 +4,7 @@ import socket
 import subprocess
 from contextlib import contextmanager
 
-from tests.node.cluster.client import wait_until
+from tests.waiting import wait_until
 
 
 @contextmanager

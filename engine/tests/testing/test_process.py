@@ -6,9 +6,10 @@ import sys
 
 import psutil
 from flowplane_engine.pytest_plugin.process import running_engine
-from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT
 from tests.view.client import has_ended
+
+from tests.waiting import wait_until
 
 KILLED_TESTS = """
 from flowplane_engine.pytest_plugin.process import running_engine

@@ -7,9 +7,10 @@ from xml.sax.saxutils import escape
 
 import pytest
 from tests.node.camunda7.client import AS_JSON, CATCH_ERROR, EACH_TYPE, REVIEW, Api, model, new_name, step, typed
-from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT
 from tests.npm_tools import BIN, provide_npm_packages
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.servers
 

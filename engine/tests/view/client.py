@@ -3,8 +3,9 @@
 from contextlib import suppress
 
 import psutil
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import Rest, result_of
+
+from tests.waiting import wait_until
 
 
 class ViewClient(Rest):

@@ -3,10 +3,11 @@
 import base64
 import json
 
-from tests.node.cluster.client import wait_until
 from tests.node.process import ONE_TASK
 from tests.node.rest.client import result_of
 from tests.view.receiver import NETWORK
+
+from tests.waiting import wait_until
 
 OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", NETWORK
 PASSWORD = "a-password-that-no-store-may-show"

@@ -15,12 +15,13 @@ from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
 from tests.node.canary import list_files_with_data
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.gateway.tokens import AUDIENCE, Issuer, make_key
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
 from tests.view.scenario import ViewScenario
 from tests.view.settings import change
+
+from tests.waiting import wait_until
 
 
 def model(process_id):

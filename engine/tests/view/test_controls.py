@@ -5,12 +5,13 @@ from base64 import b64encode
 import pytest
 from tests.core.growth import AWAIT, PAY
 from tests.languages.bpmn import build as b
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import WITHOUT_PAGING, NodeProcess, suspend
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient, find_view
 from tests.view.scenario import ViewScenario
+
+from tests.waiting import wait_until
 
 ORDERS = b.process(b.start(), AWAIT, PAY)
 TEXT = "x" * 200_000

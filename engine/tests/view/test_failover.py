@@ -8,7 +8,6 @@ import pytest
 from flowplane_engine.view.checkpoint import scrub
 from flowplane_engine.view.history.sums.store import Sums
 from tests.node.backup.store import with_limit
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK
 from tests.node.rest.client import SCAN
@@ -29,6 +28,8 @@ from tests.view.settings import (
     read_past,
     set_up,
 )
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 

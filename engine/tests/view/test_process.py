@@ -7,7 +7,6 @@ from contextlib import closing
 
 import pytest
 from tests.languages.bpmn.build import catch, end, message, process, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import ONE_TASK, ROOT, NodeProcess
@@ -15,6 +14,8 @@ from tests.node.rest.client import assert_refused
 from tests.node.small_disk import mounted
 from tests.view.client import ViewClient, find_view, has_ended
 from tests.view.events.sending import create_key, event, post, send, wait_for_status
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

@@ -4,10 +4,11 @@ import shutil
 
 import pytest
 from flowplane_engine.storage.versions import Origin
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.view.client import ViewClient, find_view
 from tests.view.settings import change, read_settings
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

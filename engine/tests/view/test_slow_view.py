@@ -8,10 +8,11 @@ import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn import build as b
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.view.client import ViewClient, find_view
 from tests.view.programs import with_view
+
+from tests.waiting import wait_until
 
 SLOW_VIEW = """
 from flowplane_engine.view.history.follower import Follower

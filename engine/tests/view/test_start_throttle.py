@@ -19,11 +19,12 @@ from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.log.stream import Log
 from tests.core.scenario import Scenario
 from tests.languages.bpmn import build as b
-from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT, NodeProcess
 from tests.node.rest.client import assert_refused
 from tests.node.small_disk import mounted
 from tests.view.client import ViewClient, find_view
+
+from tests.waiting import wait_until
 
 ACTIVE = ViewReport(is_active=True, fitness=Fitness.BEHIND)
 CURRENT, BEHIND = ViewReport(fitness=Fitness.CURRENT), ViewReport(fitness=Fitness.BEHIND)

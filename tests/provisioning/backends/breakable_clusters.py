@@ -72,7 +72,7 @@ class BreakableCluster(ABC):
         self.observed = with_retries(self.backend.observe, self.desired)
         self.health = assess(self.desired, self.observed, self.health)
 
-    def wait_until(self, condition: Callable[[], object], meanwhile: Callable[[], None] = lambda: None) -> None:
+    def observe_until(self, condition: Callable[[], object], meanwhile: Callable[[], None] = lambda: None) -> None:
         for _ in range(int(TIMEOUT_SECONDS / POLL_SECONDS)):
             self.observe()
             if condition():
@@ -90,7 +90,7 @@ class BreakableCluster(ABC):
         return False
 
     def reconcile_until(self, condition: Callable[[], object]) -> None:
-        self.wait_until(condition, self._execute_next_action)
+        self.observe_until(condition, self._execute_next_action)
 
     def reconcile_fully(self) -> None:
         self.reconcile_until(lambda: next_action(self.desired, self.observed) is None)

@@ -50,7 +50,7 @@ def serves_without_node_0(cluster):
 
 def await_majority(cluster, *states):
     """Wait until the other nodes serve, and node 0 is in one of these states."""
-    cluster.wait_until(lambda: serves_without_node_0(cluster) and cluster.health.nodes[0].state in states)
+    cluster.observe_until(lambda: serves_without_node_0(cluster) and cluster.health.nodes[0].state in states)
 
 
 def node_0_after(cluster, seconds):
@@ -62,7 +62,7 @@ def back_up(cluster, number):
     backup = BackupRef(cluster.desired.cluster_id, number)
     with cluster.desiring(backup=backup):
         with_retries(cluster.backend.back_up, cluster.desired, fencing_token=cluster.next_token())
-        cluster.wait_until(lambda: cluster.observed.backup in (TaskState.DONE, TaskState.FAILED))
+        cluster.observe_until(lambda: cluster.observed.backup in (TaskState.DONE, TaskState.FAILED))
     return backup
 
 
@@ -88,7 +88,7 @@ def test_a_node_that_cannot_start_counts_as_down_and_never_as_hung(cluster):
         await_majority(cluster, NodeState.SILENT, NodeState.FAULTY)
         with suppress(Temporary):
             cluster.backend.start(cluster.desired, [0], fencing_token=cluster.next_token())
-        cluster.wait_until(lambda: serves_without_node_0(cluster) and not cluster.observed.node(0).run)
+        cluster.observe_until(lambda: serves_without_node_0(cluster) and not cluster.observed.node(0).run)
 
         assert node_0_after(cluster, DOWN_SECONDS).is_down
         assert not node_0_after(cluster, HUNG_AT_START_SECONDS).is_hung
@@ -123,7 +123,7 @@ class TestWhileNode0Crashes:
             node = cluster.backend.reach_node(cluster.desired.cluster_id, node_id)
             with_retries(send_revocations, node, [("version-2", 1)])
         cluster.token_version = 2
-        cluster.wait_until(lambda: all(cluster.observed.node(it).revoked_below_version == 2 for it in SURVIVORS))
+        cluster.observe_until(lambda: all(cluster.observed.node(it).revoked_below_version == 2 for it in SURVIVORS))
 
         assert not cluster.accepts_token(1)
         assert cluster.accepts_token(2)
@@ -142,7 +142,7 @@ class TestWhileNode0Crashes:
             cluster.reconcile_until(lambda: cluster.observed.data is TaskState.DONE)
             cluster.stop_all()
             cluster.start(cluster.desired.node_ids)
-            cluster.wait_until(lambda: set(SURVIVORS) <= set(cluster.health.list_nodes(NodeState.WAITING)))
+            cluster.observe_until(lambda: set(SURVIVORS) <= set(cluster.health.list_nodes(NodeState.WAITING)))
 
             assert not cluster.serves_within(ELECTION_SECONDS)
 

@@ -22,6 +22,7 @@ from tools.bench.engine_inside.processes import proportional_memory_mb, read_cpu
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.support.parts import Parts
 from tools.bench.support.sizes import sized
+from tools.waiting import wait_until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -65,7 +66,7 @@ def measure_wakes(node: RunningNode, baseline: RunningNode) -> list[Figure]:
         dozes.append(_time_command(node))
         _put_to_sleep(node)
         starts.append(_time_plain_start(baseline))
-        _wait_until(lambda: baseline.read_status()["view"] == "current")
+        _wait_for_node(lambda: baseline.read_status()["view"] == "current")
     for state, seconds, goal in (("doze", dozes, 0.1), ("sleep", sleeps, 1.2)):
         method = f"{median(seconds):.3f} s against {median(starts):.2f} s for a plain start; medians of {ROUNDS} rounds"
         figures.append(
@@ -125,7 +126,7 @@ def _write_ledger(file: Path, nodes: list[RunningNode]) -> None:
 
 
 def _wait_for_record(node: RunningNode, position: int) -> float:
-    _wait_until(lambda: node.read_status()["position"] > position)
+    _wait_for_node(lambda: node.read_status()["position"] > position)
     return time.time()
 
 
@@ -147,28 +148,27 @@ def _time_plain_start(node: RunningNode) -> float:
     began = time.perf_counter()
     node.launch()
     # Polling with gRPC clients would take CPU time from the start.
-    _wait_until(lambda: node.read_status()["state"] == "serving", pause_seconds=0.02)
+    _wait_for_node(lambda: node.read_status()["state"] == "serving", pause_seconds=0.02)
     _time_command(node)
     return time.perf_counter() - began
 
 
-def _wait_until(condition: Callable[[], object], pause_seconds: float = 0.1) -> None:
-    deadline = time.monotonic() + _PATIENCE_SECONDS
-    while time.monotonic() < deadline:
+def _wait_for_node(condition: Callable[[], object], pause_seconds: float = 0.1) -> None:
+    def check() -> object:
         with suppress(OSError):
-            if condition():
-                return
-        time.sleep(pause_seconds)
-    raise TimeoutError("The node has not reached the expected state.")
+            return condition()
+        return False
+
+    wait_until(check, "The node's expected state", seconds=_PATIENCE_SECONDS, every=pause_seconds)
 
 
 def _wait_for_doze(node: RunningNode) -> None:
-    _wait_until(lambda: len(node.list_processes()) == 1)
+    _wait_for_node(lambda: len(node.list_processes()) == 1)
 
 
 def _put_to_sleep(node: RunningNode) -> None:
-    _wait_until(lambda: node.manage("/sleep").get("wake_at"))
-    _wait_until(lambda: "waiter.py" in Path(f"/proc/{node.list_processes()[0]}/cmdline").read_text())
+    _wait_for_node(lambda: node.manage("/sleep").get("wake_at"))
+    _wait_for_node(lambda: "waiter.py" in Path(f"/proc/{node.list_processes()[0]}/cmdline").read_text())
     # The waiter's interpreter is still starting.
     time.sleep(0.3)
 

@@ -9,9 +9,10 @@ import contextlib
 import json
 import os
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 
 import psutil
@@ -19,6 +20,7 @@ import yaml
 
 from embedded.setup import CHECKOUT
 from tests.kubernetes import Kubernetes, eventually
+from tools import waiting
 
 NAMESPACE = "flowplane-bench"
 # The group of the sides' service accounts. The API server logs only their requests.
@@ -207,10 +209,4 @@ def testbed_home() -> Path:
     return Path(os.environ["TESTBED_HOME"])
 
 
-def wait_until(predicate: Callable[[], bool], what: str, *, every: float = 0.2) -> None:
-    """Poll until the predicate holds, or raise `TimeoutError`."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not predicate():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"{what} timed out after {TIMEOUT_SECONDS:.0f} s")
-        time.sleep(every)
+wait_until = partial(waiting.wait_until, seconds=TIMEOUT_SECONDS, every=0.2)

@@ -5,16 +5,17 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import psutil
 from django.db import connection
 
+from tools import waiting
 from tools.bench.baselines import queue_peers
 from tools.bench.support.child import Child
 
@@ -100,12 +101,7 @@ class Server:
         return total
 
 
-def wait_until(predicate: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not predicate():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"{what} timed out after {TIMEOUT_SECONDS:.0f} s")
-        time.sleep(POLL_SECONDS)
+wait_until = partial(waiting.wait_until, seconds=TIMEOUT_SECONDS, every=POLL_SECONDS)
 
 
 def await_value(redis: Any, key: str) -> float:

@@ -6,10 +6,11 @@ from tests.formats.recorded import check_out
 from tests.languages.bpmn.build import process, start
 from tests.node.backup.moves import launched, seal, unseal, wait_until_sealed
 from tests.node.backup.store import back_up, restart
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, has_unhandled_failure
 from tests.view.client import find_view, has_ended
 from tests.view.connectors.parts import OPTIONS, SECRET, ConnectorClient, EchoServer, rest_task
+
+from tests.waiting import wait_until
 
 
 @pytest.mark.product

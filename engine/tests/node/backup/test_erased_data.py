@@ -6,7 +6,6 @@ import pytest
 from tests.languages.bpmn.build import process, service_task, start
 from tests.node.backup.store import Prefix, back_up, restart
 from tests.node.canary import list_files_with_data
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.lost_disks import decide_to_continue, take_disks
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, NodeProcess
@@ -16,6 +15,8 @@ from tests.view.events.sending import event, send
 from tests.view.programs import CRASHING_VIEW, with_view
 from tests.view.receiver import Receiver
 from tests.view.settings import list_exported
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -7,7 +7,6 @@ from contextlib import closing
 import pytest
 from tests.formats.recorded import LAST_COMMITS, check_out
 from tests.node.backup.store import PATIENT_AT_STOP, back_up, note_time, restart
-from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT, NodeProcess
 from tests.node.small_disk import mounted
 from tests.view.client import ViewClient
@@ -15,6 +14,8 @@ from tests.view.damage import damage_unread_page
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
 from tests.view.settings import OPTIONS, change, finish_order, list_exported, read_past
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.product, pytest.mark.timeout(600)]
 

@@ -3,10 +3,11 @@
 import pytest
 from flowplane_engine.support.encryption import Cipher
 from tests.node.backup.store import back_up
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import change, read_settings
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

@@ -8,7 +8,7 @@ import pytest
 from tests.languages.bpmn.build import catch, end, process, service_task, start, timer
 from tests.node.backup.moves import is_listening, launched, post, seal, unseal, wait_for_prefetch, wait_until_sealed
 from tests.node.backup.store import back_up, with_limit
-from tests.node.cluster.client import Client, wait_until
+from tests.node.cluster.client import Client
 from tests.node.cluster.load import Load
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import NodeProcess, has_unhandled_failure
@@ -17,6 +17,8 @@ from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
 from tests.view.settings import OPTIONS, change, finish_order, list_exported, raise_incident, read_past, read_settings
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 

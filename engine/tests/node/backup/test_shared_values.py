@@ -8,10 +8,11 @@ import pytest
 from tests.formats.recorded import LAST_COMMITS, check_out
 from tests.languages.bpmn import build as b
 from tests.node.backup.store import back_up
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 LETTER = "Dear Ada, " * 300
 EACH = b.loop("=[1, 2, 3, 4]", sequential=True)

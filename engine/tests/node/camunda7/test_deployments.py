@@ -3,7 +3,8 @@
 from hashlib import sha256
 
 from tests.node.camunda7.client import REVIEW, assert_refused, decision, model, step
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 IMAGE = bytes(range(256)) * 2400
 PAGE = b"<form>Total</form>"

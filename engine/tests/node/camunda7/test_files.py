@@ -4,7 +4,8 @@ from base64 import b64encode
 
 import pytest
 from tests.node.camunda7.client import RECEIVE, REVIEW, assert_refused, external, model, step, typed
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 CONTENT = bytes(range(256)) * 1200
 DETAILS = {"filename": "scan.txt", "mimeType": "text/plain", "encoding": "UTF-8"}

@@ -13,7 +13,8 @@ from tests.node.camunda7.client import (
     typed,
     values,
 )
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 DECISION = """<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="{0}-file" name="File"
     namespace="http://camunda.org/schema/1.0/dmn">

@@ -4,7 +4,8 @@ import pytest
 from tests.languages.bpmn import build
 from tests.node.camunda7.client import assert_refused, new_name, typed, values
 from tests.node.camunda7.instructing import SKIPS, draw, instruct, playground, read_values
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 LOCAL = {"who": {"value": "ada", "local": True}, "total": typed("Long", 2)}
 

@@ -13,9 +13,10 @@ from flowplane_engine.view.queries.camunda7.listing import list_items
 from flowplane_engine.view.routes import REST_ROUTES
 from tests.languages.bpmn import build
 from tests.node.camunda7.client import AS_JSON, EACH_TYPE, assert_refused, external, model, step, typed, values
-from tests.node.cluster.client import wait_until
 from tests.node.gateway.tokens import AUDIENCE
 from tests.node.process import ROOT
+
+from tests.waiting import wait_until
 
 OPERATIONS = list_operations()
 CLIENT_ID = "fpc_" + "a" * 20

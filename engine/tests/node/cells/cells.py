@@ -5,8 +5,9 @@ from uuid import uuid4
 
 from flowplane_engine.core.partitioning import list_added_homes, partition_of_message
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster, ObservedCluster
+
+from tests.waiting import wait_until
 
 
 class Cells(Cluster):

@@ -2,26 +2,16 @@
 
 import json
 import time
-from contextlib import suppress
 from itertools import count
 
 import grpc
 import psutil
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.node.process import ONE_TASK, back_off
+from tests.node.process import ONE_TASK
+
+from tests.waiting import wait_until
 
 RETRIED = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED}
-
-
-def wait_until(condition, explain=str, seconds=200):
-    """Return the condition's first true result."""
-    started = time.monotonic()
-    while time.monotonic() < started + seconds:
-        with suppress(OSError):
-            if result := condition():
-                return result
-        back_off(started, 0.05)
-    raise AssertionError(f"Timed out. {explain()}")
 
 
 class Client:

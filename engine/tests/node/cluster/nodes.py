@@ -6,8 +6,10 @@ import socket
 import time
 from contextlib import ExitStack, contextmanager
 
-from tests.node.cluster.client import Client, wait_until
+from tests.node.cluster.client import Client
 from tests.node.process import NodeProcess
+
+from tests.waiting import wait_until
 
 SECRET = "the-secret-of-the-tests-with-enough-characters"
 

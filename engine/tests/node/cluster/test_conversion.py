@@ -9,7 +9,6 @@ from itertools import count
 import pytest
 from tests.languages.bpmn.build import catch, end, message, process, service_task, start
 from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, PAGING_ALL, suspend
 from tests.node.rest.client import SCAN
@@ -17,6 +16,8 @@ from tests.view.client import ViewClient, find_view
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
 from tests.view.settings import OPTIONS, change, finish_order, list_exported, read_files, read_past
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 

@@ -11,13 +11,14 @@ from flowplane_engine.node.audit.access_lease import LEASE_SECONDS
 from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.gateway.tokens import Issuer, make_key
 from tests.node.process import NodeProcess
 from tests.node.rest.client import Rest, result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import create_key, wait_for_status
+
+from tests.waiting import wait_until
 
 # Once a file exists, the nodes answer no renewal for 9 s, as during a burst on an overloaded machine.
 BUSY = """

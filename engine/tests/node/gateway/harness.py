@@ -19,6 +19,8 @@ from grpc_health.v1 import health_pb2_grpc
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto import gateway_pb2_grpc
 
+from tests.waiting import wait_until
+
 
 class Clock:
     """The real time, and what a test adds to it."""
@@ -114,11 +116,10 @@ class Harness:
     def wait_until(self, condition):
         """Wait until a condition is true in the server's thread."""
 
-        async def wait():
-            while not condition():
-                await asyncio.sleep(0.005)
+        async def check():
+            return condition()
 
-        self.run(wait())
+        wait_until(lambda: self.run(check()), seconds=100, min_pause=0.005)
 
     def incidents(self):
         """Return the open incidents. The gateway has no call that lists them."""

@@ -3,12 +3,12 @@
 import pytest
 from tests.core.camunda7.build import external, line, node, tag
 from tests.node.camunda7.client import assert_refused
-from tests.node.cluster.client import wait_until
 from tests.node.imports.engines import CLUSTER_ID
 from tests.node.imports.shop import DEADLINE, ORDER, PACKING, list_active, open_shop, read_suspensions
 from tests.node.rest.client import result_of
 
 from flowplane_client.cli import common
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.servers
 in_both_layouts = pytest.mark.parametrize("engines", ["one_node", "two_cells"], indirect=True)

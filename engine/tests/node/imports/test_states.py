@@ -6,9 +6,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from tests.core.camunda7.build import chain, decisions, external, flow, line, listener, node, parameters, table, tag
 from tests.node.camunda7.client import EACH_TYPE, typed, values
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.servers
 

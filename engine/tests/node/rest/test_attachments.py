@@ -7,8 +7,9 @@ from contextlib import ExitStack
 
 import pytest
 from flowplane_engine.node.gateway.calls.attachments import UploadPace
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import SCAN, assert_refused, result_of
+
+from tests.waiting import wait_until
 
 LARGEST = 10 * 2**20
 NAMED = json.dumps({"fileName": "ä.pdf", "expiresAt": "2099-01-01T01:00+01:00", "processInstanceKey": 7, "size": None})

@@ -12,9 +12,10 @@ from flowplane_engine.node.server import Limits, frames
 from flowplane_engine.node.server.frames import encode_frame
 from flowplane_engine.node.server.http import HttpHead
 from flowplane_engine.protocol.connectors import InboundResponse
-from tests.node.cluster.client import wait_until
 from tests.node.server.service import Service
 from tests.node.server.wire import Wire
+
+from tests.waiting import wait_until
 
 
 def connect(service):

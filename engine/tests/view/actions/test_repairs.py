@@ -6,10 +6,11 @@ import httpx
 import pytest
 from tests.languages.bpmn.build import end, exclusive, loop, process, receive_task, service_task, start, when
 from tests.languages.bpmn.build import message as message_event
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient, find_view
+
+from tests.waiting import wait_until
 
 # Instances that do not exist take as long as others, and need not be started. The view has a low priority, so on a busy
 # machine it could not store many more within a request's time.

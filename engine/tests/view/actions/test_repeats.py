@@ -12,10 +12,11 @@ from flowplane_engine.view.settings.replication.rows import Rows
 from flowplane_engine.view.startup import REPLICATED_TABLES
 from msgspec.structs import replace
 from tests.languages.bpmn.build import boundary, end, message, process, service_task, signal, start
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.scenario import ViewScenario
+
+from tests.waiting import wait_until
 
 HOUR_MS = 3_600_000
 START = {"process_id": "process"}

@@ -4,12 +4,13 @@ import shutil
 
 import psutil
 import pytest
-from tests.node.cluster.client import wait_until
 from tests.node.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient
 from tests.view.receiver import NETWORK, Receiver
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

@@ -9,10 +9,11 @@ from tests.languages.bpmn.build import catch, end, message, process, receive_tas
 from tests.languages.dmn.build import DISCOUNT
 from tests.node.camunda7.client import RECEIVE, Api, external, model, new_name, step, values
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.process import has_unhandled_failure
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

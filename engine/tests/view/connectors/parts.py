@@ -6,9 +6,10 @@ from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from tests.languages.bpmn.build import end, process, service_task, start, tag
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 REST = "io.camunda:http-json:1"
 OPTIONS = "--view", "yes", "--webhook-networks", "127.0.0.1/32"

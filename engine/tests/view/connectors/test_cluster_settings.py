@@ -3,9 +3,10 @@
 import pytest
 from tests.core.job_models import model_with
 from tests.languages.bpmn.build import process, start
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import assert_refused, result_of
 from tests.view.connectors.parts import REST, echo, rest_task
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

@@ -5,10 +5,11 @@ import shutil
 import pytest
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
 from tests.languages.bpmn.build import process, start
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.rest.client import result_of
 from tests.view.connectors.parts import OPTIONS, SECRET, ConnectorClient, rest_task, webhook
+
+from tests.waiting import wait_until
 
 
 @pytest.mark.chaos

@@ -6,9 +6,10 @@ import pytest
 from flowplane_engine.node.routes.inbound_routes import MAX_BODY_BYTES
 from joserfc import jwk, jwt
 from tests.languages.bpmn.build import boundary, catch, end, message, process, receive_task, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.connectors.parts import SECRET, echo, webhook
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

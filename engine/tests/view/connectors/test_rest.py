@@ -10,9 +10,10 @@ from flowplane_engine.view.connectors.rest_client import MAX_RESPONSE_BYTES
 from flowplane_engine.view.connectors.worker import CALLS_PER_HOST
 from flowplane_engine.view.stalls.incident_advice import advise
 from tests.languages.bpmn.build import boundary, end, error, process, start
-from tests.node.cluster.client import wait_until
 from tests.view.connectors.parts import REST, SECRET, EchoServer, rest_task, webhook
 from tests.view.receiver import Receiver
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

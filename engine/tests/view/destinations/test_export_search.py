@@ -11,7 +11,6 @@ from flowplane_engine.view.exports import exporter
 from flowplane_engine.view.feeds.rows import records
 from flowplane_engine.view.history import retention
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from tests.node.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient, find_view
@@ -19,6 +18,8 @@ from tests.view.destinations.opensearch.exported import ExportScenario, Indices
 from tests.view.destinations.opensearch.proxy import API_KEY, AWS_KEY, Proxy
 from tests.view.destinations.opensearch.server import running_opensearch
 from tests.view.receiver import NETWORK, Receiver
+
+from tests.waiting import wait_until
 
 # The first run downloads the server.
 pytestmark = [pytest.mark.servers, pytest.mark.timeout(700)]

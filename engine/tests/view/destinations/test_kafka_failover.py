@@ -4,13 +4,14 @@ import json
 import time
 
 import pytest
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 from tests.node.rest.client import result_of
 from tests.servers.kafka import running_kafka, second_broker
 from tests.view.destinations.events.scenario import ONE_TASK, drop_repeats
 from tests.view.sources.reading import OPTIONS, SourceClient, event
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.chaos, pytest.mark.timeout(900)]
 

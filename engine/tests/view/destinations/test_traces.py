@@ -9,7 +9,6 @@ import sys
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn.build import end, message, process, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import ROOT, NodeProcess
 from tests.node.rest.client import result_of
@@ -19,6 +18,8 @@ from tests.view.client import ViewClient
 from tests.view.connectors.parts import webhook
 from tests.view.destinations.opensearch.exported import ExportScenario
 from tests.view.receiver import NETWORK
+
+from tests.waiting import wait_until
 
 OPTIONS = "--view", "yes", "--webhook-networks", NETWORK
 PARENT = "00f067aa0ba902b7"

@@ -10,7 +10,8 @@ from flowplane_engine.node.view_host.event_intake import EventIntake
 from flowplane_engine.protocol.event_log import Appended
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.view.dispatch import count_events
-from tests.node.cluster.client import wait_until
+
+from tests.waiting import wait_until
 
 
 def event(event_id, kind="order.placed", source="shop", **members):

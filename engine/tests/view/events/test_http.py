@@ -10,12 +10,13 @@ import pytest
 from cloudevents.core.bindings import http
 from cloudevents.core.v1.event import CloudEvent
 from flowplane_engine.protocol.messages import EVENTS_FILE
-from tests.node.cluster.client import wait_until
 from tests.node.process import ONE_TASK, ROOT, NodeProcess, suspend
 from tests.node.rest.client import assert_refused
 from tests.node.small_disk import mounted
 from tests.view.client import ViewClient, find_view, has_ended
 from tests.view.events.sending import address_of, counts_of, event, post, send
+
+from tests.waiting import wait_until
 
 CANARY = "canary-7f3a"
 SUBJECT = 'Größe "7" 100% €'

@@ -13,13 +13,14 @@ from flowplane_engine.node.server.http import HttpHead, HttpResponse
 from flowplane_engine.protocol.messages import ClientRequest, ViewSettings
 from flowplane_engine.protocol.sender_keys import KeyDigests, digest_key
 from flowplane_engine.view.dispatch import respond
-from tests.node.cluster.client import wait_until
 from tests.node.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import NodeProcess
 from tests.node.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view
 from tests.view.events.sending import address_of, counts_of, create_key, event, post, send, wait_for_status
 from tests.view.scenario import ViewScenario
+
+from tests.waiting import wait_until
 
 HANDSHAKE = {"WebHook-Request-Origin": "sender.test", "WebHook-Request-Rate": "120"}
 

@@ -5,11 +5,12 @@ from contextlib import closing
 
 import pytest
 from tests.languages.bpmn.build import process, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.damage import crash, flip_record
 from tests.node.process import ONE_TASK, ROOT, NodeProcess, run_command
 from tests.node.small_disk import mounted
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

@@ -4,12 +4,13 @@ import time
 
 import pytest
 from flowplane_engine.support.times import to_datetime
-from tests.node.cluster.client import wait_until
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.receiver import NETWORK, Receiver
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.product
 

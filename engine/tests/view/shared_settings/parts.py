@@ -5,11 +5,12 @@ from contextlib import contextmanager
 
 from flowplane_engine.core.partitioning import partition_of_key
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.process import ONE_TASK, has_unhandled_failure
 from tests.node.rest.client import result_of
 from tests.view.connectors.parts import ConnectorClient
 from tests.view.settings import OPTIONS
+
+from tests.waiting import wait_until
 
 
 class CellClient(ConnectorClient):

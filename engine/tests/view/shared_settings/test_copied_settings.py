@@ -1,7 +1,6 @@
 """The settings of cell 1 hold in every cell, and each cell exports its own records."""
 
 import pytest
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import assert_refused
 from tests.view.shared_settings.parts import (
     CellClient,
@@ -11,6 +10,8 @@ from tests.view.shared_settings.parts import (
     restart_cell,
     running_cells,
 )
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

@@ -4,10 +4,11 @@ import pytest
 from flowplane_engine.core.partitioning import partition_of_message
 from tests.languages.bpmn.build import message, process, receive_task, service_task, start
 from tests.node.canary import list_files_with_data
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import assert_refused
 from tests.view.events.sending import event, send
 from tests.view.shared_settings.parts import restart_cell
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

@@ -5,12 +5,13 @@ import json
 import pytest
 from tests.core.partitions import key_at
 from tests.languages.bpmn.build import catch, end, message, process, receive_task, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.connectors.parts import SECRET, EchoServer, rest_task, webhook
 from tests.view.events.sending import create_key, event, post, send, wait_for_status
 from tests.view.shared_settings.parts import CellClient, read_stored, restart_cell, running_cells
 from tests.view.sources.reading import SourceClient
+
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.faults
 

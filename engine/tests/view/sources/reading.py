@@ -3,9 +3,10 @@
 import asyncio
 import json
 
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
+
+from tests.waiting import wait_until
 
 OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", "127.0.0.0/8"
 

@@ -16,12 +16,13 @@ from flowplane_engine.view.destinations.kafka.client import Partition
 from flowplane_engine.view.destinations.kafka.consumer import Record
 from flowplane_engine.view.destinations.kafka.settings import KafkaConnection
 from flowplane_engine.view.sources.records import to_events
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import assert_refused, result_of
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 from tests.view.client import find_view
 from tests.view.sources.reading import administer, event
+
+from tests.waiting import wait_until
 
 NOW = 1_800_000_000_000
 

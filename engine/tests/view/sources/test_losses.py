@@ -7,10 +7,11 @@ from flowplane_engine.view.destinations.kafka.metadata import TopicsRequest
 from flowplane_engine.view.sources.formats import explain_format
 from flowplane_engine.view.sources.losses import Skipping
 from flowplane_engine.view.sources.records import _read_key
-from tests.node.cluster.client import wait_until
 from tests.node.process import suspend
 from tests.view.client import find_view
 from tests.view.sources.reading import administer, event
+
+from tests.waiting import wait_until
 
 PREFIX = b"\x00\x00\x00\x00\x07"
 KINDS = pytest.mark.parametrize("members", [{}, {"message": {"name": "paid"}}], ids=["events", "messages"])

@@ -17,12 +17,13 @@ from flowplane_engine.view.sources.records import Unusable, to_messages
 from flowplane_engine.view.sources.source import MessageRule
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.languages.bpmn.build import boundary, end, message, process, receive_task, service_task, start
-from tests.node.cluster.client import wait_until
 from tests.node.process import WITHOUT_PAGING, NodeProcess
 from tests.node.rest.client import result_of
 from tests.view.client import find_view
 from tests.view.programs import with_view
 from tests.view.sources.reading import OPTIONS, SourceClient, event
+
+from tests.waiting import wait_until
 
 TRACEPARENT = f"00-{'a' * 32}-{'b' * 16}-01"
 NEVER_FINISHING_A_PAGE = """

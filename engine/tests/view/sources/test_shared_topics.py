@@ -11,11 +11,12 @@ from tests.node.backup.cells.restores import restart_all
 from tests.node.backup.conftest import prefix, store
 from tests.node.backup.store import back_up, restart
 from tests.node.cells.cells import Cells
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.node.rest.client import assert_refused
 from tests.view.settings import change
 from tests.view.sources.reading import OPTIONS, SourceClient, event
+
+from tests.waiting import wait_until
 
 __all__ = ["prefix", "store"]
 

@@ -3,13 +3,14 @@
 import json
 import shutil
 
-from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.node.rest.client import result_of
 from tests.servers.relay import Relay
 from tests.view.client import ViewClient, find_view
 from tests.view.destinations.events.scenario import ONE_TASK, drop_repeats
 from tests.view.receiver import Receiver
+
+from tests.waiting import wait_until
 
 STEPS = ["instance.started", "element.started", "element.completed", "element.started"]
 

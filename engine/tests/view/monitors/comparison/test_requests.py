@@ -5,11 +5,12 @@ import json
 
 import pytest
 from flowplane_engine.view.monitors import comparison_routes as api
-from tests.node.cluster.client import wait_until
 from tests.node.rest.client import result_of
 from tests.view.client import find_view, has_ended
 from tests.view.monitors.comparison.models import element, model
 from tests.view.monitors.scenario import MonitorScenario
+
+from tests.waiting import wait_until
 
 ORDER = model("start placed paid shipped end")
 PATH = "monitors/orders/model"
