@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 LAYOUT_FILE: Final = "layout.json"
-# The highest data format that this release reads. docs/admin/engine.md lists them.
+# The highest data format that this release reads. docs/reference/releases.md lists them.
 FORMAT: Final = LATEST_FORMAT
 CELLS_FORMAT: Final = FLOW_CONTROL_FORMAT
 # This cell has the first partition.

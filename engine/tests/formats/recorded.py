@@ -39,7 +39,7 @@ from tests.view.client import ViewClient
 
 # The commit that first wrote each data format.
 FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293", 5: "8200efb", 6: "5bedbeb", 7: "f3bf351"}
-# The release that first wrote each data format. docs/admin/engine.md has the same list.
+# The release that first wrote each data format. docs/reference/releases.md has the same list.
 FIRST_RELEASES = {1: "1.0.0", 2: "1.1.0", 3: "1.2.0", 4: "1.3.0", 5: "1.7.0", 6: "1.8.0", 7: "1.9.0"}
 # Formats 5 to 7 got further events before their releases.
 RECORDED_COMMITS = FIRST_COMMITS | {5: "a47ba58", 6: "c940ba1", 7: "bd767ac"}

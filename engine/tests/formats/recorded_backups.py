@@ -16,7 +16,7 @@ from tests.view.settings import OPTIONS, set_up
 
 # The commit that first wrote each backup format.
 FIRST_COMMITS = {1: "5082e75", 2: "c808938", 3: "b9aa1e7", 4: "697bd6e", 5: "9f4abd8"}
-# The release that first wrote each backup format. docs/admin/engine.md has the same list.
+# The release that first wrote each backup format. docs/reference/releases.md has the same list.
 FIRST_RELEASES = {1: "1.0.0", 2: "1.1.0", 3: "1.2.0", 4: "1.7.0", 5: "1.8.0"}
 
 

@@ -39,7 +39,7 @@ def unpack(version, folder):
 
 
 def test_every_format_has_a_recording_and_a_release_in_the_manual():
-    manual = (ROOT.parent / "docs/admin/engine.md").read_text()
+    manual = (ROOT.parent / "docs/reference/releases.md").read_text()
     table = manual.partition("| data format |")[2].partition("\n\n")[0]
 
     assert list(FIRST_COMMITS) == list(FIRST_RELEASES) == list(range(1, FORMAT + 1))

@@ -152,7 +152,7 @@ def test_a_cluster_cannot_go_back_to_a_retired_release(create):
 
 
 def test_no_built_in_downgrade_crosses_a_data_format():
-    manual = (CHECKOUT / "docs/admin/engine.md").read_text()
+    manual = (CHECKOUT / "docs/reference/releases.md").read_text()
     table = manual.partition("| data format |")[2].partition("\n\n")[0]
     first = {release.data_format: release.version for release in reversed(RELEASES)}
     assert re.findall(r"\| (\d\.\d+\.\d+) \|", table) == [first[number] for number in sorted(first)]

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 # It is written last, so a backup without it does not exist.
 MANIFEST: Final = "manifest.json"
-# docs/admin/engine.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
+# docs/reference/releases.md lists the formats. Backups of formats 1 and 2 have their own files, and share nothing.
 BACKUP_FORMAT: Final = 5
 # Only a backup of several cells needs more than this.
 ONE_CELL_FORMAT: Final = 4

@@ -70,7 +70,7 @@ def test_a_releases_backup_of_two_cells_is_restored_with_its_history(release, pr
 
 
 def test_the_manual_names_the_release_of_every_backup_format():
-    manual = (ROOT.parent / "docs/admin/engine.md").read_text()
+    manual = (ROOT.parent / "docs/reference/releases.md").read_text()
     table = manual.partition("| backup format |")[2].partition("\n\n")[0]
 
     for version in range(1, BACKUP_FORMAT + 1):
