@@ -3,6 +3,8 @@
 from pathlib import Path
 
 RELEASED_COMMITS = {"0.1.0": "8a40925", "0.2.0": "d73873f", "0.3.0": "6452211", "0.4.0": "f2dd53b"}
+# The versions of the parts that the changelog does not name.
+RELEASED_VERSIONS = {"0.4.0": {"client": "0.2.0", "provider": "0.2.0"}}
 
 
 def find_account_data(commit: str) -> Path:

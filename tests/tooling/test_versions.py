@@ -13,8 +13,9 @@ from common import __version__
 from embedded.setup import CHECKOUT
 from provisioning.domain.releases import CURRENT_RELEASE, version_order
 from tests.engine_releases import LAST_COMMITS, LATER_RELEASE
-from tests.released.commits import RELEASED_COMMITS
+from tests.released.commits import RELEASED_COMMITS, RELEASED_VERSIONS
 from tests.tooling.recipe import read_recipe
+from tools.release.versions import read_version
 from tools.testbed import engine_image, product
 from tools.testbed.buildah import VERSION_LABEL
 
@@ -87,6 +88,13 @@ def test_version_is_later_than_the_last_released(column: int, version: str) -> N
     last_released = max(RELEASED_COMMITS, key=version_order)
     (released,) = (section for section in read_changelog() if section[0] == last_released)
     assert version_order(version) > version_order(released[column])
+
+
+@pytest.mark.parametrize("part", ["client", "provider"])
+def test_client_and_provider_are_later_than_the_last_released(part: str) -> None:
+    """Otherwise pip would keep the installed client, and Terraform would refuse the provider's new checksum."""
+    released = RELEASED_VERSIONS[max(RELEASED_COMMITS, key=version_order)]
+    assert version_order(read_version(part)) > version_order(released[part])
 
 
 def test_the_last_released_engine_is_recorded_for_the_upgrade_tests() -> None:
