@@ -22,6 +22,7 @@ from console.workflows.fingerprints import fingerprint_of
 from console.workflows.gaps import HistoryGaps
 from provisioning import selectors, workflows
 from provisioning.domain.releases import Feature, is_at_least, supports
+from provisioning.errors import NoView
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import Restarting, ViewTokens
 from provisioning.workflows.contract import ROUTES, members_of
@@ -182,7 +183,8 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
                 # An open page keeps what it shows, and says that it is no longer updated.
                 status = HTTPStatus.OK if page.is_refresh else error.http_status
                 context = {"problem": error.message, "status": error.http_status}
-                return page.render("problem", context | {"is_restarting": isinstance(error, Restarting)}, status)
+                cause = {"is_restarting": isinstance(error, Restarting), "lacks_feature": isinstance(error, NoView)}
+                return page.render("problem", context | cause, status)
 
         return signed_in
 

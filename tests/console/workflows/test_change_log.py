@@ -307,4 +307,9 @@ def test_the_log_gives_nobody_more_than_their_role(call, view, api, alice, bob):
 
 def test_an_earlier_engine_says_which_release_has_the_log(view, orders, browser, bob):
     Cluster.objects.filter(pk=orders.row.pk).update(release="1.8.0")
-    assert "1.8.0 keeps no change log" in browser(bob).get(f"{view}/changes").text
+
+    page = browser(bob).get(f"{view}/changes").text
+
+    assert "1.8.0 keeps no change log" in page
+    assert "<h1>Not available in this cluster</h1>" in page
+    assert "Try again</a>" not in page
