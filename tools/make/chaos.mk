@@ -52,7 +52,7 @@ chaos-operations: setup-development #: Check 2,000 simulated histories of operat
 
 chaos-cases: setup-faults setup-servers setup-browser #: Run the control plane's slow cases that have no name of their own
 	$(PYTEST) -n 2 -m "chaos and not kubernetes" --ignore tests/provisioning/simulation --ignore tests/bench \
-		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves pairs releases samples worker_outages) \
+		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade flowplane_upgrade growth moves pairs releases samples worker_outages) \
 		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/local/test_local_replicated_engines) $(ARGS)
 
 chaos-nodes: setup-development #: Test local clusters of several nodes, their growth, and the closing of an organization
@@ -62,8 +62,8 @@ chaos-nodes: setup-development #: Test local clusters of several nodes, their gr
 chaos-benchmarks: setup-servers setup-kubernetes #: Run the benchmarks that no other suite can, at their tiny size (root, git history)
 	$(PYTEST) -m chaos tests/bench $(ARGS)
 
-chaos-releases: setup-development #: Upgrade clusters from the engine's previous release and back, under load (needs git history)
-	$(PYTEST) tests/e2e/test_releases.py $(ARGS)
+chaos-releases: setup-development #: Upgrade Flowplane and its clusters from earlier releases, under load (needs git history)
+	$(PYTEST) tests/e2e/test_flowplane_upgrade.py tests/e2e/test_releases.py $(ARGS)
 
 chaos-waves: setup-development #: Kill the clock process during fleet upgrades of simulated and real engines
 	$(PYTEST) -m chaos tests/e2e/test_fleet_upgrade.py tests/provisioning/waves/test_crashes.py $(ARGS)
