@@ -14,7 +14,8 @@ from tenants.db_time import database_now
 
 now, organization_id = database_now(), Resource.objects.get(pk=cluster_id).organization_id
 address = {"street": "Kai 1", "postcode": "20457", "city": "Hamburg", "country": "DE"}
-BillingAccount.objects.create(organization_id=organization_id, currency="EUR", legal_name="Acorn", **address)
+details = {"currency": "EUR", "legal_name": "Acorn", **address}
+BillingAccount.objects.update_or_create(organization_id=organization_id, defaults=details)
 corrections.add_adjustment(actor=SYSTEM, organization_id=organization_id, amount=100, reason="Support", now=now)
 with numbers.lock_invoices():
     made = drafts.write_drafts(organization_ids=[organization_id], period=Period.at(now), now=now, review_until=now)
