@@ -51,14 +51,18 @@ def test_light_client_reads_long_responses_and_errors(tmp_path):
 
 
 @pytest.mark.parametrize("is_light", [True, False])
-def test_a_load_repeats_a_start_that_a_saturated_node_refuses(tmp_path, is_light):
+@pytest.mark.parametrize(
+    ("reason", "status"),
+    [("The history lags.", RpcStatus.RESOURCE_EXHAUSTED), ("Nothing was done.", RpcStatus.UNAVAILABLE)],
+)
+def test_a_load_repeats_a_start_that_a_saturated_node_refuses(tmp_path, is_light, reason, status):
     (tmp_path / "token").write_text(write_credentials(tmp_path))
     attempts = []
 
     async def admit_second(request):
         attempts.append(request.bpmnProcessId)
         if len(attempts) == 1:
-            raise Refused("The history lags.", RpcStatus.RESOURCE_EXHAUSTED)
+            raise Refused(reason, status)
         return CreateProcessInstanceResponse()
 
     async def start_one():

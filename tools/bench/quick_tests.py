@@ -74,6 +74,8 @@ def main() -> int:
 def _measure(commit: str) -> Cost:
     with fresh_clone(commit) as clone:
         environment = base_environment() | {"FLOWPLANE_CACHE": str(sized(clone.parent / "cache", tiny=locate().cache))}
+        # It would pass NAME on to `make test`, which refuses that.
+        environment.pop("MAKEFLAGS", None)
         run(["make", "setup-development", f"PYTHON={sys.executable}"], purpose="Setup", cwd=clone, env=environment)
         run([clone / ".venv/bin/python", "-c", DOWNLOAD], purpose="Downloading the servers", cwd=clone, env=environment)
         cost = _run_tests(clone, environment)

@@ -32,18 +32,23 @@ _RETRY_SECONDS = 0.1
 
 
 async def call_until_admitted(call: Callable[[], Awaitable[object]]) -> None:
-    """Repeat a call that gets RESOURCE_EXHAUSTED. A saturated node refuses starts while its history lags."""
+    """Repeat a call that a saturated node refuses, because its history lags or its peers answer late."""
     deadline = time.monotonic() + _PATIENCE_SECONDS
     while True:
         try:
             await call()
         except (CallFailed, grpc.aio.AioRpcError) as error:
-            status = error.status if isinstance(error, CallFailed) else error.code().value[0]
-            if status != RpcStatus.RESOURCE_EXHAUSTED or time.monotonic() > deadline:
+            if not _had_no_effect(error) or time.monotonic() > deadline:
                 raise
             await asyncio.sleep(_RETRY_SECONDS)
         else:
             return
+
+
+def _had_no_effect(error: CallFailed | grpc.aio.AioRpcError) -> bool:
+    status = error.status if isinstance(error, CallFailed) else error.code().value[0]
+    # UNAVAILABLE alone may also be a failover, which spoils a measurement.
+    return status == RpcStatus.RESOURCE_EXHAUSTED or "Nothing was done" in str(error)
 
 
 async def run_callers(
@@ -115,7 +120,7 @@ async def work(client: Client, job_type: str, *, streams: bool) -> None:
 
     def start_job(job: Any) -> None:
         request = messages.CompleteJobRequest(jobKey=job.key, variables='{"done":true}')
-        completion = asyncio.ensure_future(client.call("CompleteJob", request))
+        completion = asyncio.ensure_future(call_until_admitted(partial(client.call, "CompleteJob", request)))
         in_progress.add(completion)
         completion.add_done_callback(in_progress.discard)
 
@@ -125,13 +130,13 @@ async def work(client: Client, job_type: str, *, streams: bool) -> None:
 
     if streams:
         stream = messages.StreamActivatedJobsRequest(type=job_type, worker="load", timeout=60_000)
-        await client.read("StreamActivatedJobs", stream, start_job)
+        await call_until_admitted(partial(client.read, "StreamActivatedJobs", stream, start_job))
         return
     poll = messages.ActivateJobsRequest(
         type=job_type, worker="load", timeout=60_000, maxJobsToActivate=64, requestTimeout=10_000
     )
     while True:
-        await client.read("ActivateJobs", poll, start_jobs)
+        await call_until_admitted(partial(client.read, "ActivateJobs", poll, start_jobs))
 
 
 async def _main(options: argparse.Namespace) -> None:

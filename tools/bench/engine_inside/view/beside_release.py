@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 PAIRS = sized(3, tiny=1)
 CALLERS = 64
-ROUND_SECONDS = sized(4, tiny=1)
+ROUND_SECONDS = sized(4, tiny=3)
 LONG_ORDERS = sized(2500, tiny=100)
 _POLL_SECONDS = 0.3
 
