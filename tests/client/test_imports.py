@@ -5,22 +5,27 @@ from contextlib import closing
 import pytest
 
 from flowplane_client import errors
+from flowplane_client.imports.handover import Handover
 from flowplane_client.imports.source import PAGE_ROWS, Source
 from flowplane_client.imports.target import Target
 
 
 @pytest.mark.parametrize(
-    ("variables", "header"),
-    [({"USER": "test", "PASSWORD": "123£"}, "Basic dGVzdDoxMjPCow=="), ({"TOKEN": "abc"}, "Bearer abc"), ({}, None)],
+    ("variables", "header", "advice"),
+    [
+        ({"USER": "test", "PASSWORD": "123£"}, "Basic dGVzdDoxMjPCow==", "refused the login of “test”"),
+        ({"TOKEN": "abc"}, "Bearer abc", "refused FLOWPLANE_SOURCE_TOKEN"),
+        ({}, None, "Set FLOWPLANE_SOURCE_USER"),
+    ],
     ids=["the example of RFC 7617", "token", "none"],
 )
-def test_the_source_gets_only_its_own_credentials(server, monkeypatch, variables, header):
+def test_the_source_gets_only_its_own_credentials(server, monkeypatch, variables, header, advice):
     monkeypatch.setenv("FLOWPLANE_TOKEN", "of-flowplane")
     for name, value in variables.items():
         monkeypatch.setenv(f"FLOWPLANE_SOURCE_{name}", value)
     server.answers = [(401, {})]
 
-    with closing(Source(server.url)) as source, pytest.raises(errors.NotAuthenticated, match="FLOWPLANE_SOURCE_USER"):
+    with closing(Source(server.url)) as source, pytest.raises(errors.NotAuthenticated, match=advice):
         source.read("task")
 
     assert server.seen[0].path == "/engine-rest/task"
@@ -57,3 +62,31 @@ def test_a_step_whose_answer_is_lost_is_repeated(server, api):
     target.advance("abort_import")
 
     assert target.phase == "aborted"
+
+
+def describe_import(server, phase):
+    noted = {"url": f"{server.url}/engine-rest", "tenant_id": "", "process_keys": [], "definition_ids": ["one", "two"]}
+    return 200, {"import_id": "a", "phase": phase, "staged_count": 0, "source": noted}
+
+
+@pytest.mark.parametrize("answers", [[(401, {})], ["lost"] * 3, [(200, [])] * 2], ids=["login", "silent", "empty"])
+def test_an_abort_keeps_the_copies_if_it_cannot_read_the_source(server, api, answers):
+    server.answers = [describe_import(server, "open"), *answers]
+
+    with closing(Source(server.url)) as source, pytest.raises(errors.FlowplaneError, match="source stays suspended"):
+        Handover(source, Target(api, "cluster"), print).abort()
+
+    assert all(request.path.startswith("/engine-rest/") for request in server.seen[1:])
+
+
+def test_an_abort_that_fails_halfway_says_what_it_has_done(server, api):
+    one_of_two_definitions = [(200, [{"id": "one"}]), (200, [])]
+    server.answers = [
+        describe_import(server, "open"),
+        *one_of_two_definitions,
+        describe_import(server, "aborted"),
+        (401, {}),
+    ]
+
+    with closing(Source(server.url)) as source, pytest.raises(errors.NotAuthenticated, match="copies are discarded"):
+        Handover(source, Target(api, "cluster"), print).abort()

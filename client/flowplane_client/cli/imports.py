@@ -167,10 +167,16 @@ def commit(cluster: str, source: str, leave: tuple[str, ...]) -> None:
 
 @imports.command()
 @_engines
+@click.option("--keep-source", is_flag=True, help="Leave the source suspended, for example if it is gone for good.")
 @common.yes_option
-def abort(cluster: str, source: str) -> None:
+def abort(cluster: str, source: str, keep_source: bool) -> None:
     """Before the commit, discard the copies and models, and activate the source again."""
     handover = _connect(cluster, source)
+    if keep_source:
+        handover.require_phase("open", "aborted")
+        common.confirm("Discard the copies, and leave the source suspended? The instances then run in neither engine.")
+        _conclude(handover, handover.abort_without_source(), "The import is aborted.")
+        return
     if handover.target.phase == "open":
         common.confirm("Discard the copies and their models, and activate the source again?")
     handover.abort()

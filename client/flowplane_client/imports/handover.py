@@ -6,13 +6,14 @@ will never run. Each step begins from what the cluster has recorded, so it conti
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from math import ceil
 from typing import Any
 from uuid import uuid4
 
-from flowplane_client.errors import Conflict, InvalidRequest
+from flowplane_client.errors import Conflict, FlowplaneError, InvalidRequest
 from flowplane_client.imports import freeze
 from flowplane_client.imports.application import Application, Selection
 from flowplane_client.imports.documents import DocumentReader
@@ -32,6 +33,16 @@ NEXT_STEPS = {
     "finishing": "The cluster's import is being finished. Run `flowctl import finish` again.",
     "aborted": "The cluster's import is being aborted. Run `flowctl import abort` again.",
 }
+_IF_GONE = "If the source is gone for good, add --keep-source."
+
+
+@contextmanager
+def _explaining(outcome: str) -> Iterator[None]:
+    """Add to an error's message where the failure has left the import."""
+    try:
+        yield
+    except FlowplaneError as error:
+        raise type(error)(f"{error} {outcome}", {"code": error.code}) from None
 
 
 class Handover:
@@ -99,13 +110,24 @@ class Handover:
         """Discard the copies, and let the source go on."""
         self.require_phase("open", "aborted")
         self._check_address()
+        # The copies stay until the source has shown that it still has the application.
+        with _explaining(f"Nothing was changed, so the source stays suspended. {_IF_GONE}"):
+            self._read_application()
         self._settle("Discarding copies", "abort_import")
-        freeze.activate_all(*self._continue())
+        with _explaining(f"The copies are discarded, and the source may still be suspended. {NEXT_STEPS['aborted']}"):
+            freeze.activate_all(*self._continue())
         try:
             self._close()
         except Conflict as error:
             message = f"The source is active again, but the cluster still has models of the import. {error}"
             raise Conflict(f"{message} {NEXT_STEPS['aborted']}") from None
+
+    def abort_without_source(self) -> Report:
+        """Discard the copies, and end the import without a request to the source, which may be gone."""
+        self.require_phase("open", "aborted")
+        self._check_address()
+        self._settle("Discarding copies", "abort_import")
+        return self.forget()
 
     def withdraw(self, ids: Iterable[str] | None) -> Report:
         """Give unchanged instances back to the source: these, or else all."""
@@ -214,14 +236,19 @@ class Handover:
         if noted != self._source.url and not self._has_new_address:
             raise Conflict(f"The import's source is {noted}. If that same engine is here now, add --new-address.")
 
+    def _read_application(self, advice: str = "") -> Application:
+        noted = self.target.progress["source"]
+        application = Application(self._source, Selection(noted["tenant_id"], tuple(noted["process_keys"])))
+        if {*application.processes, *application.decisions}.isdisjoint(noted["definition_ids"]):
+            raise Conflict(f"This source shows its user none of the import's definitions. {advice}".rstrip())
+        return application
+
     def _continue(self) -> tuple[Application, EarlierSuspensions]:
         self._check_address()
         noted = self.target.progress["source"]
-        application = Application(self._source, Selection(noted["tenant_id"], tuple(noted["process_keys"])))
+        ending = "abort" if self.target.phase in ("open", "aborted") else "finish"
+        application = self._read_application(f"If they are gone for good, use `flowctl import {ending} --keep-source`.")
         missing = set(noted["definition_ids"]).difference(application.processes, application.decisions)
-        if len(missing) == len(noted["definition_ids"]):
-            advice = "If they are gone for good, end a committed or aborted import with `finish --keep-source`."
-            raise Conflict(f"This source has none of the import's definitions. {advice}")
         if missing and self.target.phase == "open":
             raise Conflict(f"The definition {min(missing)} was deleted in the source. Abort, and import again.")
         return application, EarlierSuspensions.decode(noted["suspended"])

@@ -53,13 +53,16 @@ class Source:
         session.trust_env = False
         session.proxies = dict(settings["proxies"])
         session.verify = read_variable("FLOWPLANE_SOURCE_CA_BUNDLE") or settings["verify"]
+        self._sign_in_advice = _SIGN_IN
         if token := read_variable("FLOWPLANE_SOURCE_TOKEN"):
             if not token.isascii() or not token.isprintable():
                 raise errors.InvalidRequest("FLOWPLANE_SOURCE_TOKEN has a special character. Copy it again.")
             session.headers["Authorization"] = f"Bearer {token}"
+            self._sign_in_advice = "It has refused FLOWPLANE_SOURCE_TOKEN, which may be wrong or expired."
         elif user := read_variable("FLOWPLANE_SOURCE_USER"):
             password = read_variable("FLOWPLANE_SOURCE_PASSWORD")
             session.auth = requests.auth.HTTPBasicAuth(user.encode(), password.encode())
+            self._sign_in_advice = f"It has refused the login of “{user}”. Check it and FLOWPLANE_SOURCE_PASSWORD."
 
     def close(self) -> None:
         """Drop the requests that have not begun, and wait for the others."""
@@ -112,7 +115,7 @@ class Source:
             else:
                 if response.status_code < 300:
                     return response
-                error = _describe_refusal(response, f"{method} {self.url}/{path}")
+                error = _describe_refusal(response, f"{method} {self.url}/{path}", self._sign_in_advice)
                 # A change that has met a running job gets 500.
                 if response.status_code < 500 and response.status_code != 429:
                     break
@@ -132,11 +135,11 @@ def _clean_url(text: str) -> str:
     return f"{parts.scheme}://{parts.netloc.lower()}{parts.path.rstrip('/') or '/engine-rest'}"
 
 
-def _describe_refusal(response: requests.Response, request: str) -> errors.FlowplaneError:
+def _describe_refusal(response: requests.Response, request: str, sign_in_advice: str) -> errors.FlowplaneError:
     try:
         detail = str(response.json()["message"])[:1000]
     except (ValueError, TypeError, KeyError):
         detail = ""
-    advice = _SIGN_IN if response.status_code in (401, 403) else ""
+    advice = {401: sign_in_advice, 403: f"The request lacks a permission. {_SIGN_IN}"}.get(response.status_code)
     message = " ".join(filter(None, [f"The source answers {request} with {response.status_code}.", detail, advice]))
     return errors.BY_STATUS.get(response.status_code, errors.FlowplaneError)(message, {"code": "source_refused"})
