@@ -8,9 +8,12 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.records.changes import Change, ChangeKind, FileOrigin, NewVersion, choose_id, encode_fields
 from flowplane_engine.core.records.events import SignalBroadcast
+from flowplane_engine.core.records.import_rows import ImportPhase
 from flowplane_engine.core.records.requests import AddDecisions
 from flowplane_engine.core.tables.job_shares import MINUTE_MS, SECOND_MS
 from flowplane_engine.languages.bpmn.graph import ResourceKind
@@ -118,6 +121,8 @@ def log_deployment(tokens: Tokens, author: Author | None, deployed: Sequence[Dep
 def log_deletion(tokens: Tokens, author: Author | None, key: int) -> None:
     """Log that a version was deleted."""
     model_id, _ = tokens.state.catalogue.identify(key)
+    if author is not None and _is_of_aborted_import(tokens.state, key):
+        author = replace(author, note="The import from Camunda 7 was aborted.")
     _log(tokens, author, ChangeKind.MODEL_DELETION, model_id, _describe_versions(tokens.state, [key]), None)
 
 
@@ -133,6 +138,13 @@ def erase_changes(tokens: Tokens, ids: Container[int], *, with_names: bool) -> N
     for change in tokens.state.changes:
         if change.id in ids and (erased := change.erase(with_name=with_names)) != change:
             _emit(tokens, erased)
+
+
+def _is_of_aborted_import(state: State, key: int) -> bool:
+    status = state.controls.current_import
+    if status is None or status.phase is not ImportPhase.ABORTED:
+        return False
+    return any(key in keys for keys in state.import_ledger.deployments.values())
 
 
 def _identify(state: State, key: int) -> tuple[ResourceKind, str, int]:

@@ -99,7 +99,9 @@ class Change(msgspec.Struct, array_like=True, frozen=True):
         """Return it without what people have typed. The numbers of versions stay."""
         if self.versions:
             return msgspec.structs.replace(self, note="")
-        erased = msgspec.structs.replace(self, before=self.before and {}, after=self.after and {}, is_erased=True)
+        erased = msgspec.structs.replace(
+            self, before=self.before and {}, after=self.after and {}, note="", is_erased=True
+        )
         return msgspec.structs.replace(erased, subject="", name="") if with_name else erased
 
 

@@ -1,6 +1,6 @@
 """Counts the requests that get 501, and tells the view, which shows a team what its application lacks here.
 
-Only names from `operations.txt` are kept, so the counts are bounded and hold no id or other text of a client. That file
+Only fixed names are kept, so the counts are bounded and hold no id or other text of a client. `operations.txt`
 has the method and path of each operation in the OpenAPI document of Camunda 7.24.0, which Maven has as
 `org.camunda.bpm:camunda-engine-rest-openapi` (Apache-2.0).
 """
@@ -22,6 +22,15 @@ if TYPE_CHECKING:
     from flowplane_engine.node.camunda7.request import Cluster
 
 _PAUSE_SECONDS: Final = 5
+# Camunda 7 serves these, but its OpenAPI document leaves them out.
+_CMMN_PATHS: Final = (
+    "/case-definition",
+    "/case-execution",
+    "/case-instance",
+    "/history/case-activity-instance",
+    "/history/case-definition",
+    "/history/case-instance",
+)
 
 
 @cache
@@ -32,6 +41,9 @@ def list_operations() -> list[str]:
 
 def name_operation(method: str, path: str) -> str:
     """Return the operation that a request means, or "" if Camunda 7 has none either."""
+    for prefix in _CMMN_PATHS:
+        if f"{path}/".startswith(f"{prefix}/"):
+            return f"{prefix} (CMMN)"
     given = f"{method} {path}".split("/")
     matches = []
     for operation in list_operations():

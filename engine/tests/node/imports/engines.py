@@ -71,7 +71,7 @@ class Engines:
         if phase == "open":
             self.run("abort", code=None)
         if phase:
-            self.run("finish", "--keep-source", code=None)
+            self.run("abort" if phase == "open" else "finish", "--keep-source", code=None)
         for instance in self.ours.ids("process-instance", rootProcessInstances=True):
             self.ours.send("DELETE", f"process-instance/{instance}")
         for deployment in sorted(self.ours.ids("deployment")):

@@ -52,6 +52,7 @@ def test_only_the_commit_releases_a_copy_and_only_finish_deletes_its_original(en
     assert (list_active(engines.ours), list_active(engines.theirs)) == (set(orders), set())
     assert engines.ours.ids("process-instance") == engines.theirs.ids("process-instance")
     assert "is committed" in engines.run("abort", code=6)["detail"]
+    assert "is committed" in engines.run("abort", "--keep-source", code=6)["detail"]
     assert engines.run("finish")["phase"] is None
     assert engines.theirs.get("process-instance") == []
 

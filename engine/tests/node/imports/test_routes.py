@@ -6,6 +6,7 @@ from flowplane_engine.node.routes import import_routes
 from flowplane_engine.protocol.refusals import Refused
 from tests.core.imports.sources import order
 from tests.node.camunda7.client import Api
+from tests.node.imports.engines import CLUSTER_ID, Engines
 from tests.node.imports.steps import FILE, commit, encode_documents, send_step, stage
 from tests.node.process import PAGING_ALL, NodeProcess
 from tests.node.rest.client import result_of
@@ -64,6 +65,23 @@ def test_a_dry_run_names_what_is_wrong_with_each_document(node):
     expected = {"empty": "definitionId", "a/b": "cannot be kept", "time": "cannot be read", "deep": "nested"}
     assert all(expected[name] in refusals[name] for name in expected), refusals
     assert nameless.status_code == 400
+
+
+@pytest.mark.product
+def test_an_import_whose_source_is_gone_is_aborted_and_the_change_log_says_so(tmp_path):
+    options = "--keep-source", "--new-address", "--yes"
+    node = NodeProcess(tmp_path / "data", "--view", "yes")
+    with node, ViewClient(node.port) as client, Api(node.port, retries=True) as api:
+        stage(client, order("a"))
+
+        result = Engines(None, api).invoke("abort", CLUSTER_ID, f"http://127.0.0.1:{node.port}/gone", *options)
+
+        assert result.exit_code == 0, result.output
+        assert "may still be suspended" in result.stdout
+        assert result_of(client.request("GET", "import"))["phase"] is None
+        assert api.get("process-instance") == api.get("process-definition") == []
+        notes = [change["note"] for change in result_of(client.request("GET", "changes"))["items"]]
+        assert notes == ["The import from Camunda 7 was aborted.", "Imported from Camunda 7."]
 
 
 @pytest.mark.parametrize("lacking", ["workflows:read", "workflows:write", "models:write"])

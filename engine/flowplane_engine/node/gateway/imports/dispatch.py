@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.core.imports.phases import Imports, list_imported_keys
+from flowplane_engine.core.records.changes import Author
 from flowplane_engine.core.records.import_rows import TreeState
 from flowplane_engine.node.gateway.calls.change_log import find_author
 from flowplane_engine.node.gateway.imports import commands
@@ -51,7 +52,8 @@ def _decide(import_id: str, command: commands.Decision, imports: Imports) -> obj
         case commands.Deploy(is_dry_run=True):
             return imports.models.check_deployment(command.deployment)
         case commands.Deploy():
-            return imports.models.import_deployment(import_id, command.deployment, find_author())
+            author = Author(find_author().id, note="Imported from Camunda 7.")
+            return imports.models.import_deployment(import_id, command.deployment, author)
         case commands.Commit():
             imports.commit_import(import_id, command.timers)
         case commands.Abort():
