@@ -23,7 +23,7 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, since: str, lack: 
     if situation.is_suspended_by_operator:
         return EngineNotRunning("This cluster or its organization was suspended, so it does not show its workflows.")
     if situation.lifecycle is not Lifecycle.RUNNING:
-        return EngineNotRunning("This cluster is suspended. Resume it to see and change its workflows.")
+        return EngineNotRunning("This cluster is suspended. Its workflows and tasks are back when an admin resumes it.")
     if not has_endpoint:
         return EngineNotRunning("This cluster’s engine has not started yet. Try again when the cluster is healthy.")
     return None

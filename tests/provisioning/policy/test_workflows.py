@@ -16,7 +16,7 @@ from provisioning.domain.spec import Lifecycle
     [
         (Situation("1.3.0"), True, "no_view", "Upgrade the cluster to 1.4.0"),
         (Situation("8.5.8"), True, "no_view", "former engine"),
-        (Situation("1.4.0", lifecycle=Lifecycle.SUSPENDED), True, "engine_not_running", "Resume it"),
+        (Situation("1.4.0", lifecycle=Lifecycle.SUSPENDED), True, "engine_not_running", "an admin resumes it"),
         (Situation("1.4.0", deletion=Deletion.UNDOABLE), True, "engine_not_running", "being deleted"),
         (Situation("1.4.0"), False, "engine_not_running", "not started"),
     ],
