@@ -43,11 +43,15 @@ _SECONDARY_WEIGHT = 0.6
 _SYNONYMS = {
     "2fa": "second factor",
     "cost": "price",
+    "deputy": "substitute",
     "email": "mail",
+    "emails": "mail",
+    "forgotten": "forgot",
     "gdpr": "erasure",
     "login": "sign in",
     "mfa": "second factor",
     "sso": "company sign in",
+    "vacation": "holiday",
 }
 # No page contains these characters, so they can mark the matches until the excerpt is escaped.
 _MATCH_START = "\x02"

@@ -31,6 +31,29 @@ def test_a_question_leads_to_its_section(client):
     assert 'href="/manual/docs/admin/performance.md#how-do-i-choose-a-size"' in response.text
 
 
+@pytest.mark.parametrize(
+    ("query", "anchor"),
+    [
+        ("worker gets no jobs", "my-worker-gets-no-jobs"),
+        ("certificate verify failed", "certificate-verify-failed"),
+        ("message not correlated", "a-message-is-not-correlated"),
+        ("vacation", "before-a-holiday-choose-a-substitute"),
+        ("undo completed task", "undo-a-task-completed-by-mistake"),
+        ("forgot password", "i-forgot-my-password"),
+        ("stop emails", "stop-e-mails"),
+        ("VAT number", "enter-your-billing-address-and-vat-number"),
+        ("reduce costs", "reduce-your-costs"),
+        ("cancel subscription", "cancel-your-subscription"),
+        ("where are the logs", "logs"),
+        ("raise cluster limit", "raise-an-organizations-cluster-limit"),
+    ],
+)
+def test_an_everyday_question_is_answered_among_the_first_hits(client, query, anchor):
+    response = client.get("/manual/search", {"q": query})
+
+    assert anchor in [hit.anchor for hit in response.context["hits"][:3]]
+
+
 def test_a_search_without_hits_says_so(client):
     response = client.get("/manual/search", {"q": "xylophone"})
 
