@@ -5,9 +5,10 @@ class ProvisioningConfig(AppConfig):
     name = "provisioning"
 
     def ready(self) -> None:
-        """Let the mail queue, which knows no clusters, write the mails about them, and billing name their sizes."""
-        from billing.selectors import sizes  # noqa: PLC0415 - it imports models
+        """Let the mail queue, which knows no clusters, write the mails about them, and tell billing about them."""
+        from billing.selectors import sizes, sleepers  # noqa: PLC0415 - it imports models
         from provisioning.selectors.names import load_display_names  # noqa: PLC0415 - as above
+        from provisioning.selectors.sleep_forecast import describe_sleeper, query_sleepers  # noqa: PLC0415
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
         from provisioning.services.notifications import alert_mails, growth_mails, notice_mails  # noqa: PLC0415
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
@@ -24,3 +25,4 @@ class ProvisioningConfig(AppConfig):
         closures.register_topic()
         notices.register_topics()
         sizes.NAME_LOADERS.append(lambda: load_display_names()["plan_type"])
+        sleepers.SLEEPER_SOURCES.append(sleepers.SleeperSource(query_sleepers, describe_sleeper))

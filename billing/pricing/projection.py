@@ -2,12 +2,13 @@
 
 A cluster that ran part of the day on two of the last seven days repeats its last week. Instances continue at last
 week's sum, spread over the weekdays as in the last four weeks, from a cluster's first whole day on.
+A cluster that sleeps when it is unused repeats its last week too. Until it has one, it keeps its share of awake time.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime, timedelta
 from math import hypot, sqrt
@@ -40,29 +41,57 @@ class Forecast:
 
 @dataclass(frozen=True, slots=True)
 class Projection:
-    """The usage that is still to come, and how much more or less it may be."""
+    """The usage that is still to come, and how much more or less it may be. `bounds` replace an even `error`."""
 
     usage: Usage
     error: float = 0.0
+    bounds: tuple[float, float] | None = None
+
+    @property
+    def quantities(self) -> tuple[float, float, float]:
+        """The expected, the low and the high quantity."""
+        expected = self.usage.quantity
+        low, high = self.bounds or (max(expected - self.error, 0), expected + self.error)
+        return expected, low, high
 
 
-def project_usage(levels: Sequence[Usage], history: Sequence[Usage], now: datetime) -> list[Projection]:
+@dataclass(frozen=True, slots=True)
+class Sleeper:
+    """A resource that has been allowed to sleep when it is unused from `since` on."""
+
+    size: str
+    created_at: datetime
+    since: datetime
+
+
+# None stands for a resource whose sleep has ended, so that its last week says nothing about its next.
+Sleepers = Mapping[UUID, Sleeper | None]
+
+
+def project_usage(
+    levels: Sequence[Usage], history: Sequence[Usage], now: datetime, sleepers: Sleepers | None = None
+) -> list[Projection]:
     """Return the usage from `now` to the end of its month.
 
     Args:
         levels: what is used in each second at present.
         history: the usage by day in the `HISTORY` before today, and today.
+        sleepers: what sleeps when it is unused. Usage alone does not tell that from a suspension.
     """
+    sleepers = sleepers or {}
     seconds_left = int((Period.at(now).until - now).total_seconds())
     series = _split_history(history, now.astimezone(UTC).date())
     existing = {level.resource_id for level in levels if level.meter is Meter.STORAGE}
-    sleepers = {key for key in existing if series[key, Meter.RUNNING_TIME].is_sleeping_regularly}
+    on_demand = {key: sleeper for key in existing if (sleeper := sleepers.get(key))}
+    regular = {key for key in existing - set(sleepers) if series[key, Meter.RUNNING_TIME].is_sleeping_regularly}
+    part_time = regular | set(on_demand)
     running = {level.resource_id for level in levels if level.meter is Meter.RUNNING_TIME}
-    steady = [level for level in levels if level.meter is not Meter.RUNNING_TIME or level.resource_id not in sleepers]
+    steady = [level for level in levels if level.meter is not Meter.RUNNING_TIME or level.resource_id not in part_time]
     return [
         *(Projection(replace(level, quantity=level.quantity * seconds_left)) for level in steady),
-        *(_project_running_time(key, series[key, Meter.RUNNING_TIME], now) for key in sleepers),
-        *(_project_instances(key, series[key, Meter.INSTANCES], now) for key in running | sleepers),
+        *(_project_running_time(key, series[key, Meter.RUNNING_TIME], now) for key in regular),
+        *(_project_sleeper(key, sleeper, series[key, Meter.RUNNING_TIME], now) for key, sleeper in on_demand.items()),
+        *(_project_instances(key, series[key, Meter.INSTANCES], now) for key in running | part_time),
     ]
 
 
@@ -75,28 +104,29 @@ def price_forecast(
     """
     time_left = Period.at(now).until - now
 
-    def price(errors: int) -> int:
+    def price(quantities: Sequence[float]) -> int:
         parts = []
         for terms, usage in measured:
             part = max(terms.until - max(terms.since, now), timedelta()) / time_left
             coming = [
-                replace(it.usage, quantity=round(max(it.usage.quantity + errors * it.error, 0) * part))
-                for it in projections
+                replace(it.usage, quantity=round(quantity * part))
+                for it, quantity in zip(projections, quantities, strict=True)
             ]
             parts.append((terms, [*usage, *coming]))
         return sum(charge.amount for charge in rate_month(parts, until=now + time_left))
 
-    net = price(0)
-    return Forecast(net, min(net, price(-1)), max(net, price(1)))
+    net, low, high = (price([it.quantities[case] for it in projections]) for case in range(3))
+    return Forecast(net, min(net, low), max(net, high))
 
 
 @dataclass(frozen=True, slots=True)
 class _Series:
-    """One meter of one resource: the whole days up to yesterday, today so far, and the latest size."""
+    """One meter of one resource: the whole days up to yesterday, today so far, the latest size, and all use."""
 
     days: Sequence[int] = ()
     today: int = 0
     size: str = ""
+    total: int = 0
 
     @property
     def is_sleeping_regularly(self) -> bool:
@@ -115,7 +145,8 @@ def _split_history(history: Sequence[Usage], today: date) -> dict[tuple[UUID, Me
     series: dict[tuple[UUID, Meter], _Series] = defaultdict(_Series)
     for key, by_age in quantities.items():
         # A resource's first day is not a whole one.
-        series[key] = _Series([by_age[age] for age in range(oldest[key[0]] - 1, 0, -1)], by_age[0], sizes[key])
+        days = [by_age[age] for age in range(oldest[key[0]] - 1, 0, -1)]
+        series[key] = _Series(days, by_age[0], sizes[key], by_age.total())
     return series
 
 
@@ -127,6 +158,21 @@ def _project_running_time(resource_id: UUID, series: _Series, now: datetime) -> 
     errors = [days[day] - _predict(days[:day][-WEEK:], 0) for day in _list_test_days(days)]
     usage = Usage(resource_id, Meter.RUNNING_TIME, series.size, round(rest_of_today + sum(later)))
     return Projection(usage, _sum_errors(errors, len(later) + _share_left_of_day(now), len(days)))
+
+
+def _project_sleeper(resource_id: UUID, sleeper: Sleeper, series: _Series, now: datetime) -> Projection:
+    """Continue its use, whether it is awake now or not. In the unseen part of its first week, it may do anything."""
+    seconds_left = (Period.at(now).until - now).total_seconds()
+    weekly = _project_running_time(resource_id, series, now)
+    expected = weekly.usage.quantity
+    if len(series.days) < WEEK:
+        age_seconds = (now - sleeper.created_at).total_seconds()
+        share_awake = series.total / age_seconds if age_seconds > series.total else 1
+        expected = round(share_awake * seconds_left)
+    share_seen = min(max((now - sleeper.since) / (WEEK * _DAY), 0), 1)
+    low = share_seen * max(expected - weekly.error, 0)
+    high = share_seen * min(expected + weekly.error, seconds_left) + (1 - share_seen) * seconds_left
+    return Projection(Usage(resource_id, Meter.RUNNING_TIME, sleeper.size, expected), bounds=(low, high))
 
 
 def _project_instances(resource_id: UUID, series: _Series, now: datetime) -> Projection:

@@ -29,7 +29,7 @@ def forecast_months(organization_ids: Collection[UUID], now: datetime) -> dict[U
     history = _load_history(organization_ids, start_of(now.astimezone(UTC).date()) - HISTORY, now)
     months = {}
     for key, month in measure_months(organization_ids, period, now=now, with_levels=True).items():
-        rated = price_forecast(month.parts, project_usage(month.levels, history[key], now), now)
+        rated = price_forecast(month.parts, project_usage(month.levels, history[key], now, month.sleepers), now)
         amounts = (amount + _sum(month.late) for amount in astuple(rated))
         forecast = Forecast(*(net + _sum(apply_adjustments(period, net, month.adjustments)) for net in amounts))
         months[key] = month.to_statement(), forecast
@@ -85,12 +85,20 @@ def estimate_saving(
     return price(1) - price(1 - share_asleep), currency
 
 
-def price_further_usage(organization_id: UUID, period: Period, further: Sequence[Usage], *, until: datetime) -> int:
-    """Return how much more a month would have cost so far. If its terms have changed, they share the usage by time."""
+def price_further_usage(
+    organization_id: UUID, period: Period, further: Sequence[tuple[Usage, datetime, datetime]], *, until: datetime
+) -> int:
+    """Return how much more a month would have cost so far. The terms between each usage's two times share it."""
     measured = measure_terms(load_currencies([organization_id], period), period, until=until)[organization_id]
-    seconds = [max((min(terms.until, until) - terms.since).total_seconds(), 0) for terms, _ in measured]
-    enlarged = []
-    for (terms, usage), own_seconds in zip(measured, seconds, strict=True):
-        share = own_seconds / (sum(seconds) or 1)
-        enlarged.append((terms, [*usage, *(replace(it, quantity=round(it.quantity * share)) for it in further)]))
+
+    def split(start: datetime, end: datetime) -> list[float]:
+        return [max((min(it.until, end, until) - max(it.since, start)).total_seconds(), 0) for it, _ in measured]
+
+    enlarged = [(terms, list(usage)) for terms, usage in measured]
+    for used, start, end in further:
+        seconds = split(start, end)
+        if not any(seconds):
+            seconds = split(period.since, until)
+        for (_, usage), own_seconds in zip(enlarged, seconds, strict=True):
+            usage.append(replace(used, quantity=round(used.quantity * own_seconds / (sum(seconds) or 1))))
     return _sum(rate_month(enlarged, until=until)) - _sum(rate_month(measured, until=until))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -10,6 +11,7 @@ from uuid import UUID
 from billing.models import LateCount
 from billing.pricing.adjustments import OpenAdjustment, apply_adjustments
 from billing.pricing.periods import Period
+from billing.pricing.projection import Sleeper, Sleepers
 from billing.pricing.rating import Charge, Terms, rate_month
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import choose_currencies, query_accounts
@@ -18,6 +20,7 @@ from billing.selectors.adjustments import (
     load_late_charges,
     query_open_adjustments,
 )
+from billing.selectors.sleepers import SLEEPER_SOURCES
 from billing.selectors.terms import load_terms
 from billing.selectors.usage import group_levels, measure_usage, query_open_spans
 from tenants.joint_reads import read_together
@@ -40,7 +43,7 @@ class MonthlyStatement:
 
 @dataclass(frozen=True, slots=True)
 class MeasuredMonth:
-    """What an organization's statement is computed from. Its forecast needs the same, and the present `levels`."""
+    """What an organization's statement is computed from. Its forecast also needs `levels` and `sleepers`."""
 
     period: Period
     until: datetime
@@ -49,6 +52,7 @@ class MeasuredMonth:
     late: list[Charge]
     adjustments: list[OpenAdjustment]
     levels: list[Usage]
+    sleepers: Sleepers
 
     def to_statement(self) -> MonthlyStatement:
         """Return the charges. No query."""
@@ -69,17 +73,23 @@ def measure_months(
 ) -> dict[UUID, MeasuredMonth]:
     """Return these organizations' months as they stand now. Three queries, unless there are late instances."""
     until = min(period.until, now.replace(microsecond=0))
-    accounts, counts, open_adjustments, spans = read_together(
+    sources = SLEEPER_SOURCES if with_levels else []
+    accounts, counts, open_adjustments, spans, *found = read_together(
         query_accounts(organization_ids),
         LateCount.objects.filter(organization_id__in=organization_ids, read_at__lt=until),
         query_open_adjustments(organization_ids, period),
         query_open_spans(organization_ids if with_levels else ()),
+        *(source.query(organization_ids, now) for source in sources),
     )
+    sleepers: dict[UUID, dict[UUID, Sleeper | None]] = defaultdict(dict)
+    for source, rows in zip(sources, found, strict=True):
+        for row in rows:
+            sleepers[row.organization_id][row.pk] = source.describe(row)
     currencies = choose_currencies(organization_ids, accounts, period)
     parts, late = measure_terms(currencies, period, until=until), load_late_charges(currencies, period, counts)
     adjustments, levels = group_adjustments(currencies, open_adjustments), group_levels(spans)
     return {
-        key: MeasuredMonth(period, until, currency, parts[key], late[key], adjustments[key], levels[key])
+        key: MeasuredMonth(period, until, currency, parts[key], late[key], adjustments[key], levels[key], sleepers[key])
         for key, currency in currencies.items()
     }
 

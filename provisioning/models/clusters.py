@@ -440,13 +440,21 @@ class Cluster(OwnedByOrganization):
         if not self.sleeps_when_unused:
             return ""
         if needs_confirmation(self.stage, is_protected=self.is_protected) and not self.is_sleep_confirmed:
-            return "This cluster is now protected or not for development. A person must confirm that it may sleep."
+            return (
+                "This cluster is now protected or not for development. A person must confirm that it may sleep, in "
+                "its settings in the console."
+            )
         return explain_inability(self.release_id, self.size.nodes)
 
     @property
     def sleep_warning(self) -> str:
         """Why it saves nothing although `sleeps_when_unused` is on, or ""."""
         return self.sleep_obstacle or (NO_WAKER if self.sleeps_when_unused and self.region.lacks_waker else "")
+
+    @property
+    def saves_by_sleep(self) -> bool:
+        """Whether it is set, allowed and able to sleep when it is unused."""
+        return self.sleeps_when_unused and not self.sleep_warning
 
     @property
     def client_port(self) -> int:

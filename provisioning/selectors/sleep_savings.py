@@ -30,19 +30,24 @@ def find_sleep_saving(actor: Actor, period: Period, until: datetime) -> SleepSav
     actor.require(Permission.BILLING_READ)
     clusters = Cluster.objects.for_organization(actor.organization)
     ended, sleepers = read_together(
-        SleptTime.objects.for_organization(actor.organization).filter(month=period.month),
+        SleptTime.objects.for_organization(actor.organization).filter(month=period.month).select_related("cluster"),
         clusters.filter(asleep_since__lt=until),
     )
-    slept = [Usage(row.cluster_id, Meter.RUNNING_TIME, row.size, row.seconds) for row in ended]
+    slept = []
+    by_name: Counter[str] = Counter()
+    for time in ended:
+        row = time.cluster
+        # Ended sleeps are stored as a sum, so only the cluster's life tells which prices they have met.
+        usage = Usage(row.pk, Meter.RUNNING_TIME, time.size, time.seconds)
+        slept.append((usage, row.created_at, row.asleep_since or row.deleted_at or until))
+        by_name[row.name] += usage.quantity
     for row in sleepers:
-        seconds = (until - max(row.asleep_since or until, period.since)).total_seconds()
-        slept.append(Usage(row.pk, Meter.RUNNING_TIME, row.size_id, int(seconds)))
+        since = max(row.asleep_since, period.since)
+        usage = Usage(row.pk, Meter.RUNNING_TIME, row.size_id, int((until - since).total_seconds()))
+        slept.append((usage, since, until))
+        by_name[row.name] += usage.quantity
     if not slept:
         return None
-    names = dict(clusters.filter(pk__in=[usage.resource_id for usage in slept]).values_list("pk", "name"))
-    by_name: Counter[str] = Counter()
-    for usage in slept:
-        by_name[names[usage.resource_id]] += usage.quantity
     return SleepSaving(by_name.most_common(), price_further_usage(actor.organization, period, slept, until=until))
 
 
