@@ -238,3 +238,11 @@ def test_the_preview_of_a_moved_timer_shows_both_times(flowctl, server):
     server.answers.append((200, {"instance_count": 1, "samples": [{"key": "7"}], "timers": [timer], "preview_id": "a"}))
 
     assert re.search("7 .*2030.*2031", flowctl(f"move-timer {ID} late --by 365d --dry-run").output)
+
+
+def test_the_list_of_clusters_says_which_are_asleep(flowctl, server):
+    server.answers.append((200, {"items": [{"is_asleep": True}, {"is_asleep": False}]}))
+
+    lines = flowctl("clusters list").stdout.splitlines()
+
+    assert [line.split()[-1] for line in lines] == ["ASLEEP", "yes", "no"]

@@ -38,7 +38,7 @@ def clusters() -> None:
 @click.option("--tag", multiple=True, metavar="KEY[=VALUE]", help="Only list the clusters with this tag.")
 def list_clusters(**filters: Any) -> None:
     """List the clusters."""
-    columns = "name status=phase stage region size=plan_type release id"
+    columns = "name status=phase stage region size=plan_type release id asleep=is_asleep"
     output.print_list(get_client().iterate("list_clusters", limit=100, **filters), columns)
 
 
