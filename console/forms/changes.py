@@ -15,7 +15,7 @@ from console.labels import (
 
 
 class ClusterSettingsForm(forms.Form):
-    """Cluster settings that do not affect the engine."""
+    """Cluster settings that do not restart the engine."""
 
     name = name_field()
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()))

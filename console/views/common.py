@@ -145,6 +145,14 @@ def preview_change(change: Callable[..., Any], **arguments: Any) -> tuple[servic
         return None, error.message
 
 
+def preview_end_of_sleep(request: HttpRequest, row: Any, change: Callable[[], Any]) -> services.Preview | None:
+    """Return the preview of a form's change if it ends the cluster's sleep, and the user has yet to agree to that."""
+    if not row.saves_by_sleep or "ends_sleep" in request.POST:
+        return None
+    preview, _ = preview_change(change)
+    return preview if preview and preview.ends_sleep else None
+
+
 def renew_generation(form: BaseForm, generation: int) -> None:
     """Update the generation of a rejected form, because the page now shows the user the latest state."""
     form.data = {**form.data.dict(), "generation": str(generation)} if isinstance(form.data, QueryDict) else form.data

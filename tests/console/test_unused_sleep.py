@@ -113,6 +113,62 @@ def test_a_program_and_the_overview_learn_that_the_region_has_no_waker(program, 
     assert "billed as usual" in render_to_string("console/sleep/why_awake.html", context)
 
 
+@pytest.mark.parametrize("change", [{"stage": "prod"}, {"is_protected": True}, {"sleeps_when_unused": False}])
+def test_a_preview_says_what_the_end_of_sleep_costs(program, sleeper, change):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)])
+
+    preview = program.patch(f"/api/v1/clusters/{sleeper.pk}?dry_run=true", change, format="json").json()
+
+    assert (preview["cost"]["monthly_before"], preview["cost"]["monthly_after"]) == (0, 730 * 7)
+    assert "ends the cluster’s sleep" in preview["warnings"][0]
+    assert "€51.10" in preview["warnings"][0]
+
+
+@pytest.mark.parametrize(("size", "ends_sleep"), [("resilient", True), ("small-plus", False)])
+def test_a_resize_ends_sleep_only_with_more_nodes(alice, sleeper, size, ends_sleep):
+    preview = services.preview(services.resize_cluster, actor=alice.actor, cluster_id=sleeper.pk, size=size)
+
+    assert ("ends the cluster’s sleep" in " ".join(preview.warnings)) == ends_sleep
+
+
+@pytest.mark.parametrize(("backend", "warnings"), [("kubernetes", 1), ("local", 0)])
+def test_staying_awake_for_webhooks_ends_sleep_only_on_kubernetes(program, sleeper, backend, warnings):
+    Region.objects.update(backend=backend)
+    Cluster.objects.update(sleeps_with_webhooks=True)
+    url = f"/api/v1/clusters/{sleeper.pk}?dry_run=true"
+
+    preview = program.patch(url, {"sleeps_with_webhooks": False}, format="json").json()
+
+    assert len(preview["warnings"]) == warnings
+
+
+def test_a_program_that_asks_for_sleep_again_learns_of_the_pending_confirmation(program, sleeper):
+    url = f"/api/v1/clusters/{sleeper.pk}"
+    program.patch(url, {"stage": "prod"}, format="json")
+
+    preview = program.patch(f"{url}?dry_run=true", {"sleeps_when_unused": True}, format="json").json()
+
+    assert preview["warnings"] == [program.get(url).json()["sleep_warning"]]
+    assert "A person must confirm" in preview["warnings"][0]
+
+
+@pytest.mark.parametrize(
+    ("name", "fields"), [("cluster_settings", {"name": "orders", "stage": "prod"}), ("cluster_sleep_when_unused", {})]
+)
+def test_a_form_shows_the_cost_before_it_ends_sleep(browser, alice, sleeper, name, fields):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)])
+    session = browser(alice)
+    form = fields | {"generation": Cluster.objects.get().spec_generation}
+    question = session.post(page(name, sleeper.pk), form).text
+    assert "€51.10" in question
+    assert 'name="ends_sleep"' in question
+    assert Cluster.objects.get().saves_by_sleep
+
+    session.post(page(name, sleeper.pk), form | {"ends_sleep": "on"})
+
+    assert not Cluster.objects.get().saves_by_sleep
+
+
 def test_a_task_worker_gets_a_link_to_a_sleepers_tasks(browser, acorn, sleeper):
     session = browser(make_person(acorn, role=Role.TASK_WORKER))
 
@@ -145,6 +201,18 @@ def test_the_usage_page_shows_what_sleep_has_saved(browser, alice, orders):
 
     assert SleptTime.objects.get(month=present.previous.month).seconds == 36_000
     assert "€10.00" in text_of(browser(alice), url)
+
+
+@pytest.mark.parametrize("has_woken", [False, True])
+def test_a_saving_has_the_prices_of_its_own_time(browser, alice, orders, has_woken):
+    month = Period.at(database_now()).previous
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)], valid_from=month.until - timedelta(hours=4))
+    use_system_role()
+    Cluster.objects.update(created_at=month.until - timedelta(hours=3), asleep_since=month.until - timedelta(hours=2))
+    if has_woken:
+        Cluster.objects.update(asleep_since=None)
+
+    assert "€0.14" in text_of(browser(alice), f"{page('usage')}?month={month}")
 
 
 @pytest.mark.parametrize(

@@ -27,6 +27,7 @@ from console.views.common import (
     offer_sizes,
     organization_page,
     preview_change,
+    preview_end_of_sleep,
     renew_generation,
     status_of,
 )
@@ -193,6 +194,7 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
             "generation": row.spec_generation,
         },
     )
+    ending = None
     if form.is_valid():
         fields = dict(form.cleaned_data)
         generation = fields.pop("generation")
@@ -200,11 +202,12 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         change = partial(
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
-        if call_service(form, change):
+        ending = preview_end_of_sleep(request, row, change)
+        if not ending and call_service(form, change):
             messages.success(request, "Saved.")
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
-    context = {"form": form, "cluster": detail}
+    context = {"form": form, "cluster": detail, "ending": ending}
     return render(request, "console/cluster_settings.html", context, status=status_of(form))
 
 

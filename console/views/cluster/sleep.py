@@ -13,7 +13,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from billing.pricing.hours import WEEKDAYS, WeeklyHours, format_hours, parse_hours
 from console.context import reader_zone
-from console.views.common import call_and_redirect, call_service, organization_page, status_of
+from console.views.common import call_and_redirect, call_service, organization_page, preview_end_of_sleep, status_of
 from provisioning import selectors, services
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors import sleep as read
@@ -83,14 +83,16 @@ def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRes
         del form.fields["is_sleep_confirmed"]
     if not read.wakes_slowly(row):
         del form.fields["sleeps_with_webhooks"]
+    ending = None
     if form.is_valid():
         fields = dict(form.cleaned_data)
         fields["expected_generation"] = fields.pop("generation")
         change = partial(services.update_cluster, actor=actor, cluster_id=cluster_id, **fields)
-        if call_service(form, change):
+        ending = preview_end_of_sleep(request, row, change)
+        if not ending and call_service(form, change):
             messages.success(request, "The sleep setting was saved.")
             return redirect("console:cluster_settings", cluster_id)
-    context = {"cluster": detail, "form": form, "obstacle": row.sleep_obstacle}
+    context = {"cluster": detail, "form": form, "obstacle": row.sleep_obstacle, "ending": ending}
     return render(request, "console/sleep/unused.html", context, status=status_of(form))
 
 

@@ -12,8 +12,7 @@ from provisioning import policy
 from provisioning.domain.enums import BackupState, OperationKind, StepKind
 from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.sizing import MIB_PER_GIB
-from provisioning.domain.sleep import NO_WAKER
-from provisioning.models import Backup, Cluster, Operation, Region, Size
+from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.moves.warnings import describe_lost_labels, describe_move
@@ -164,16 +163,6 @@ def warn_of_room(operation: Operation) -> list[str]:
             "The oldest finished instances and outside events are deleted if they do not fit into a quarter of that."
         )
     return warnings
-
-
-def warn_of_sleep(operation: Operation) -> list[str]:
-    """Say that sleep will save nothing, if a change turns it on in a region without a waker, or leads to one."""
-    row = operation.cluster
-    changes = operation.changes
-    if not row.sleeps_when_unused or changes.keys().isdisjoint({"sleeps_when_unused", "region"}):
-        return []
-    region_id = changes["region"][1] if "region" in changes else row.region_id
-    return [NO_WAKER] if Region.objects.filter(pk=region_id, lacks_waker=True).exists() else []
 
 
 def _describe_smaller_disk(row: Cluster, *sizes: str) -> tuple[str, ...]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 from uuid import UUID
 
@@ -24,7 +24,8 @@ from provisioning.policy.declaration import Need, Rank
 from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
-from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room, warn_of_sleep
+from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room
+from provisioning.services.cluster.sleep_warnings import describe_end_of_sleep, warn_of_sleep
 from provisioning.services.cluster.undo import (
     DRILL_UNDO_TEXT,
     describe_undo,
@@ -55,6 +56,7 @@ class Preview:
         cost: the cluster's month before and after, if there are prices and the change affects what is charged.
         warnings: what the change deletes, leaves unguarded, or does not bring back.
         backups_deleted: how many of the existing backups it deletes, at once or later.
+        ends_sleep: whether the cluster stops sleeping when it is unused. The cost before is then a month asleep.
     """
 
     steps: Sequence[StepKind]
@@ -69,6 +71,7 @@ class Preview:
 
     warnings: Sequence[str] = ()
     backups_deleted: int = 0
+    ends_sleep: bool = False
 
 
 def is_previewing() -> bool:
@@ -95,6 +98,10 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         lost_labels = warn_of_backup_labels(operation)  # the rollback removes a pinned backup
         transaction.set_rollback(True)
     kind = OperationKind(operation.kind)
+    asks_for_sleep = bool(arguments.get("sleeps_when_unused"))
+    if not steps and not operation.changes and kind is OperationKind.UPDATE:
+        reasons = warn_of_sleep(operation, asks_for_sleep=asks_for_sleep)
+        return Preview((), {}, is_reversible=True, warnings=tuple(reasons))
     if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
         if stored.state == operation.state:
             # A no-op may return an earlier operation, whose steps do not belong in this preview.
@@ -119,6 +126,11 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     can_undo = is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release)
     if can_undo and losses.backups:
         can_undo, how_to_undo = False, "You can change the settings back, but that brings back no deleted backup."
+    before = load_footprint(operation.cluster_id)
+    end_of_sleep = describe_end_of_sleep(operation) if footprint else ""
+    if before and end_of_sleep:
+        before = replace(before, is_running=False)
+    cost = estimate_change(operation.cluster, before, footprint, sets_ceiling=sets_ceiling)
     return Preview(
         steps=steps,
         changes=_without_unsaved_backup(operation.changes),
@@ -128,17 +140,16 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         expected_seconds=sum(baseline.median for baseline in baselines if baseline),
         how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
         waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
-        cost=estimate_change(
-            operation.cluster, load_footprint(operation.cluster_id), footprint, sets_ceiling=sets_ceiling
-        ),
+        cost=cost,
         warnings=(
             *lost_labels,
             *losses.warnings,
             *warn_of_room(operation),
-            *warn_of_sleep(operation),
+            *warn_of_sleep(operation, asks_for_sleep=asks_for_sleep, ending=end_of_sleep, cost=cost),
             *_warn_of_faults(operation, steps),
         ),
         backups_deleted=losses.backups,
+        ends_sleep=bool(end_of_sleep),
     )
 
 
