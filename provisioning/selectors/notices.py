@@ -9,11 +9,12 @@ from django.db.models import Case, F, OuterRef, Q, Subquery, When
 from django.db.models.functions import Now
 
 from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind, OperationState
+from provisioning.domain.sizing import GROWTH_ACTOR
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.selectors.backups import annotated_backups
 from provisioning.selectors.operations import OperationDetail, operations_matching
-from tenants.actor import Actor
+from tenants.actor import Actor, PrincipalKind
 from tenants.roles import Permission
 
 # The most of each kind.
@@ -30,13 +31,15 @@ def clusters_with_alerts(actor: Actor) -> list[Cluster]:
 def notable_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
     """Return the open operations whose last attempt ended in an error, recent failures, and the actor's successes.
 
+    An automatic growth counts as everybody's success.
     It leaves out the failures that `failed_backups` has, and successful updates, which complete at once.
     """
     is_recent, is_own = Q(finished_at__gt=Now() - span), Q(actor_kind=actor.kind, actor_label=actor.label)
+    is_growth = Q(actor_kind=PrincipalKind.SYSTEM, actor_label=GROWTH_ACTOR)
     kinds = (
         Q(state__in=OPEN_STATES) & ~Q(error_code=""),
         Q(is_recent, state=OperationState.FAILED, cluster__drill_of=None) & ~Q(kind=OperationKind.BACK_UP),
-        Q(is_recent, is_own, state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
+        Q(is_recent, is_own | is_growth, state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
     )
     rows = Operation.objects.for_actor(actor).order_by("-created_at").values("pk")
     first, *others = (rows.filter(kind)[:LIMIT] for kind in kinds)

@@ -132,3 +132,11 @@ def test_the_api_has_the_same_notifications(api, bearer, browser, alice, healthy
     member.post(f"{path}/read", {"ids": [item["id"]]}, format="json")
     assert member.get(path).json()["items"][0]["is_read"]
     assert titles(browser(alice), only_unread=True) == []
+
+
+def test_everybody_hears_of_an_automatic_growth(browser, bob, healthy):
+    by_itself = {"actor_kind": "system", "actor_label": "Flowplane (automatic growth)"}
+
+    Operation.objects.update(kind="expand_disk", changes={"disk_mib": [1024, 2048]}, finished_at=Now(), **by_itself)
+
+    assert titles(browser(bob)) == ["orders: “Expand disk” is complete"]

@@ -39,3 +39,14 @@ def test_the_option_replaces_a_lower_or_damaged_limit(tmp_path, stored):
     (tmp_path / "history-limit").write_bytes(stored)
 
     assert HistoryLimit(tmp_path, MIB).max_bytes == MIB
+
+
+@pytest.mark.faults
+def test_the_percentage_for_growth_is_that_of_the_gauge(tmp_path):
+    smallest_size = "--view", "yes", "--memory-limit", "320", "--memory-size", "384"
+    with NodeProcess(tmp_path / "data", *smallest_size) as node, ViewClient(node.port) as client:
+        shown_limit = client.request("GET", "capacity").json()["memory_limit"]
+
+        status = json.loads(node.request("/status?load=true")[1])
+
+        assert status["memory_percent"] == pytest.approx(100 * status["memory_bytes"] // shown_limit, abs=1)

@@ -40,8 +40,9 @@ class NodeRoom:
         states = self._node.list_states()
         stopped_bytes = sum(state.instances[key].tree_size for state in states for key in state.stopped)
         memory_percent = None
-        if capacity.memory_limit_bytes:
-            memory_percent = 100 * max(capacity.memory_bytes - stopped_bytes, 0) // capacity.memory_limit_bytes
+        # The team's gauge shows the same limit.
+        if full_bytes := capacity.full_bytes:
+            memory_percent = 100 * max(capacity.memory_bytes - stopped_bytes, 0) // full_bytes
         return {
             "data_bytes": self._resources.measure_data(),
             "history_bytes": self._view.history_bytes,
