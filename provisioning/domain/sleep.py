@@ -27,6 +27,7 @@ class ObservedSleep:
         has_senders: it has inbound webhooks or sender keys.
         used_since: when that use began, in seconds since 1970 by the node's clock; 0 if that is unknown.
         lacks_room: its wake is overdue, and waits for memory in its region.
+        is_unneeded: at most its own duties keep it awake. A request to sleep then resets `is_used`, even if refused.
     """
 
     phase: SleepPhase | None = None
@@ -34,6 +35,7 @@ class ObservedSleep:
     has_senders: bool = False
     used_since: int = 0
     lacks_room: bool = False
+    is_unneeded: bool = False
 
     @property
     def is_away(self) -> bool:

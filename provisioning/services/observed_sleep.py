@@ -26,6 +26,9 @@ def fields_after(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[s
         since = since or inputs.now
     elif sleep.is_used or not inputs.desired.sleeps_when_unused:
         since = None
+    elif since is None and sleep.is_unneeded:
+        # It was asked to sleep, and stays awake only for its own duties.
+        since = inputs.now
     elif since and inputs.row.is_rolling_out:
         # A restore changes the data without a use, so earlier backups must not pass for backups of this sleep.
         since = inputs.now

@@ -12,6 +12,7 @@ class Obstacle(StrEnum):
     """Why a node does not doze or sleep now, as its team reads it."""
 
     WORK = "It has had work in the last minutes."
+    START = "It has started, or was allowed to sleep, in the last minutes."
     QUESTION = (
         "Its history runs for about a minute, to answer a list, a scrape or a backup. That does not count as use."
     )

@@ -32,8 +32,10 @@ _NEXT_START: Final = (
 def find_duty(view: View) -> Duty:
     """Return the first obstacle and the earliest time of all parts."""
     duties = [ask(view) for ask in PARTS.values()]
+    obstacles = [duty.obstacle for duty in duties if duty.obstacle]
     return Duty(
-        obstacle=next((duty.obstacle for duty in duties if duty.obstacle), None),
+        # An alert is not billed, so it must not hide work that is.
+        obstacle=min(obstacles, key=lambda obstacle: obstacle is Obstacle.ALERT, default=None),
         due_at=min((duty.due_at for duty in duties if duty.due_at is not None), default=None),
         has_waits=any(duty.has_waits for duty in duties),
         has_senders=any(duty.has_senders for duty in duties),

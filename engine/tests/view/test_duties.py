@@ -120,3 +120,12 @@ def test_a_target_time_is_a_duty_at_its_warning_and_at_its_end(shop):
     shop.wait(9 * 3600)
 
     assert duty_of(shop).due_at == shop.now + HOUR_MS
+
+
+def test_an_undelivered_message_does_not_hide_a_batch_operation(shop):
+    alerts = shop.view.alerts
+    alerts.deliveries.add_test(alerts.webhooks[shop.ask("webhooks", method="POST", body={"url": URL})["id"]], shop.now)
+
+    shop.ask("repairs", method="POST", body={"action": {"type": "cancel"}, "instances": [shop.start()]})
+
+    assert duty_of(shop).obstacle is Obstacle.REPAIR

@@ -432,6 +432,7 @@ def read_sleep(status: dict[str, Any]) -> ObservedSleep:
     return ObservedSleep(
         SleepPhase(status["sleep"]),
         is_used=status.get("is_used") is True,
+        is_unneeded=status.get("is_unneeded") is True,
         has_senders=status.get("has_senders") is True,
         used_since=used_since if type(used_since) is int else 0,
     )

@@ -121,6 +121,7 @@ class Engine:
     losses: dict[int, DataLoss] = field(default_factory=dict)
     # Its region has no memory for a wake.
     lacks_room: bool = False
+    has_own_duties: bool = False
     reports_lack_of_room: bool = False
     has_work: bool = False
     wakes: int = 0
@@ -148,14 +149,15 @@ class Engine:
             return ObservedSleep()
         status = self.status_of(node_id)
         node.is_waking &= status in (NodeStatus.STARTING, NodeStatus.NO_RESPONSE)
+        is_unneeded = node.may_doze and status is NodeStatus.SERVING and self.clock.seconds >= node.needed_until
         checks = {
             SleepPhase.ASLEEP: node.is_asleep,
             SleepPhase.WAKING: node.is_waking and self.clock.seconds < node.started_at + MINUTE,
             SleepPhase.OFF: not node.may_doze,
-            SleepPhase.READY: status is NodeStatus.SERVING and self.clock.seconds >= node.needed_until,
+            SleepPhase.READY: is_unneeded and not self.has_own_duties,
         }
         phase = next((it for it, applies in checks.items() if applies), SleepPhase.AWAKE)
-        return ObservedSleep(phase, node.is_used, used_since=node.used_since)
+        return ObservedSleep(phase, node.is_used, used_since=node.used_since, is_unneeded=is_unneeded)
 
     def advance(self):
         """Let everything happen that is due by now."""

@@ -221,10 +221,11 @@ class SimulatedRegion(FakeRegion):
 
     def sleep(self, desired, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
+        if engine.sleep_of(0).is_unneeded:
+            engine.nodes[0].is_used = False
         if engine.sleep_of(0).phase is not SleepPhase.READY:
             return False
         engine.nodes[0].is_asleep = True
-        engine.nodes[0].is_used = False
         return True
 
     def wake(self, desired, *, fencing_token):

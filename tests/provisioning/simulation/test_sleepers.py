@@ -53,6 +53,19 @@ def test_a_sleeper_is_healthy_and_pays_for_storage_until_a_client_is_back(world,
     assert world.row.operations.count() == operations
 
 
+def test_a_cluster_that_only_its_own_duties_keep_awake_is_not_billed_until_a_client_is_back(world):
+    start_sleeper(world)
+    world.engine.has_own_duties = True
+    let_sleep(world)
+    assert not world.row.is_asleep
+    assert list_billed(world) == {"storage"}
+
+    world.has_clients = True
+    world.run(90)
+
+    assert list_billed(world) == {"storage", "running_time"}
+
+
 @pytest.mark.product
 def test_each_operation_wakes_a_sleeper_and_succeeds(world, judge):
     for name in WAKING_REQUESTS:

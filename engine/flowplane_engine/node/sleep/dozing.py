@@ -64,21 +64,23 @@ class Dozer:
     """Does nothing until `allow` has been called once for the node's folder.
 
     Attributes:
-        duty: what the view said before it was last stopped.
+        has_senders: see `Duty`.
     """
 
     def __init__(self, parts: WatchedParts, data: Path) -> None:
         self.parts = parts
         self.record = SleepRecord.read(data)
         self.visits = Visits(self.record.visits)
-        self.duty = Duty()
+        self.has_senders = False
         self._data = data
         self._node = parts.node
         self._child = parts.keeper.child
         self._answers = LastAnswers(self._child)
-        self._obstacle = Obstacle.WORK
+        self._obstacle = Obstacle.START
         self._awake_until = 0.0
         self._needed_until = 0.0
+        self._needed_for = Obstacle.START
+        self._is_work_done = False
         self._used_at = 0.0
         self._saved_at = time.monotonic()
         self._position = 0
@@ -103,7 +105,8 @@ class Dozer:
         if doze_seconds == self.record.doze_seconds:
             return
         self.record.doze_seconds = doze_seconds
-        self._note_use(time.time())
+        self._note_use(time.time(), Obstacle.START)
+        self._obstacle = Obstacle.START
         self._node.idling.end()
         self._is_allowed.clear()
         if doze_seconds:
@@ -126,23 +129,48 @@ class Dozer:
         self._look_for_clients()
         if obstacle := self._find_own_obstacle():
             return obstacle
+        facts = self._read_facts(counts_connections=counts_connections)
         if not self.is_dozing or self.record.check_at is None:
-            return self._obstacle
+            # The page that shows the reason may itself have started the view, which must not hide a lasting reason.
+            need = schedule.find_need(facts, time.time(), self.minute)
+            return need if need and self._is_work_done else self._obstacle
         if self._is_writing:
             return Obstacle.WORK
-        facts = schedule.Facts(
+        return schedule.find_next_duty(facts, time.time(), self.minute)
+
+    def is_unneeded(self) -> bool:
+        """Return whether nothing keeps the node awake, except for what would not be billed after a wake either."""
+        if not self.record.doze_seconds or not self._is_work_done:
+            return False
+        self._look_for_work()
+        self._look_for_clients()
+        if self._is_writing or self._find_own_obstacle() is Obstacle.FAULT:
+            return False
+        return schedule.find_need(self._read_facts(counts_connections=False), time.time(), self.minute) is None
+
+    def end_use(self) -> None:
+        """Count as unused without a sleep, if nobody needs the node. Its own duties may follow each other for ever."""
+        if self.record.is_used and self.is_unneeded():
+            self.record.is_used = False
+            if not self.save():
+                self.record.is_used = True
+            self._listen_to_log()
+
+    def _read_facts(self, *, counts_connections: bool) -> schedule.Facts:
+        return schedule.Facts(
             needed_until=self._needed_until,
-            check_at=self.record.check_at,
+            needed_for=self._needed_for,
+            check_at=self.record.check_at or 0,
             timer_at=self._to_wall(self._node.find_next_due()),
             has_workers=bool(self.visits.present),
             has_connections=counts_connections and self.parts.server.has_connections,
             is_archived=self.parts.archiver.has_everything and not self.parts.archiver.is_writing,
         )
-        return schedule.find_next_duty(facts, time.time(), self.minute)
 
     async def run(self) -> None:
         """Run until this is cancelled. The node has read its logs."""
         self._hold(1)
+        self._listen_to_log()
         try:
             while await self._is_allowed.wait():
                 await self._check()
@@ -174,22 +202,35 @@ class Dozer:
     def _hold(self, minutes: float) -> None:
         self._awake_until = max(self._awake_until, time.time() + minutes * self.minute)
 
-    def _note_use(self, at: float) -> None:
-        self._needed_until = max(self._needed_until, at + schedule.SLEEP_MINUTES * self.minute)
+    def _note_use(self, at: float, reason: Obstacle) -> None:
+        until = at + schedule.SLEEP_MINUTES * self.minute
+        if until > self._needed_until:
+            self._needed_until = until
+            self._needed_for = reason
         if not self.record.is_used:
             self.record.is_used = True
             self.record.used_since = math.ceil(at)
             self.save()
+            self._listen_to_log()
 
     def _note_work(self) -> None:
         self.record.worked_at = time.time()
         self._obstacle = Obstacle.WORK
+        self._is_work_done = False
         self._hold(schedule.DOZE_MINUTES)
-        self._note_use(time.time())
+        self._note_use(time.time(), Obstacle.WORK)
         self._node.idling.end()
 
     def _read_position(self) -> int:
         return sum(replica.log.last_position for replica in self._node.replicas.values())
+
+    def _listen_to_log(self) -> None:
+        # While the node is awake and billed, the regular check finds work soon enough, and costs its commands nothing.
+        for replica in self._node.replicas.values():
+            # A new list, because the replica may be calling its listeners right now.
+            replica.listeners = [listener for listener in replica.listeners if listener != self._follow_log]
+            if self.is_dozing or not self.record.is_used:
+                replica.listeners.append(self._follow_log)
 
     def _follow_log(self, _replica: object) -> None:
         self._look_for_work()
@@ -210,13 +251,13 @@ class Dozer:
             used_at = server.accepted_at
         if used_at != self._used_at:
             self._used_at = used_at
-            self._note_use(used_at)
+            self._note_use(used_at, Obstacle.CLIENTS)
 
     def _note_workers(self, workers: list[tuple[str, str]]) -> None:
         if self.visits.note(workers, self._node.clock.read_ms(), 1000 * self.minute):
             self._answers.forget()
         if workers:
-            self._note_use(time.time())
+            self._note_use(time.time(), Obstacle.CLIENTS)
 
     def _intercept(self, call: ClientRequest) -> Response | None:
         if call.method != "GET" or PASSIVE_SCOPE not in (call.scopes or ()):
@@ -228,12 +269,7 @@ class Dozer:
     # Dozing -----------------------------------------------------------------------------------------------------------
 
     def _follow_idling(self) -> None:
-        # While the node is awake, the regular check finds work soon enough, and costs its commands nothing.
-        for replica in self._node.replicas.values():
-            # A new list, because the replica may be calling its listeners right now.
-            replica.listeners = [listener for listener in replica.listeners if listener != self._follow_log]
-            if self.is_dozing:
-                replica.listeners.append(self._follow_log)
+        self._listen_to_log()
         if not self.is_dozing:
             logger.info("doze_ended")
             self.parts.view.expect_start()
@@ -309,15 +345,20 @@ class Dozer:
             # It has woken early for this timer, so that a region's log servers and views do not all start at midnight.
             self._obstacle = Obstacle.TIMER
             return
-        self.duty = await self._ask_view()
-        if self.duty.obstacle:
-            self._obstacle = self.duty.obstacle
+        worked_at = record.worked_at
+        duty = await self._ask_view()
+        # A history that is behind does not know what is left to do, and work may have come while it answered.
+        if duty.obstacle is not Obstacle.HISTORY and worked_at == record.worked_at:
+            self._is_work_done = duty.obstacle in (None, Obstacle.ALERT)
+            self.has_senders = duty.has_senders
+        if duty.obstacle:
+            self._obstacle = duty.obstacle
             return
         record.check_at = schedule.find_next_check(
             worked_at=record.worked_at,
             checked_at=record.checked_at,
-            deadline=self._to_wall(self.duty.due_at),
-            has_waits=self.duty.has_waits,
+            deadline=self._to_wall(duty.due_at),
+            has_waits=duty.has_waits,
         )
         # Anything may have happened while the view answered.
         self._look_for_work()

@@ -26,11 +26,12 @@ _SPREAD_MINUTES: Final = 7
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """What decides whether a dozing node may sleep."""
+    """What decides whether a node may sleep. `needed_for` is what has set `needed_until`."""
 
     needed_until: float
     check_at: float
     timer_at: float
+    needed_for: Obstacle = Obstacle.CLIENTS
     has_workers: bool = False
     has_connections: bool = False
     is_archived: bool = True
@@ -45,15 +46,25 @@ def find_next_check(*, worked_at: float, checked_at: float, deadline: float, has
     return min(times)
 
 
+def find_need(facts: Facts, now: float, minute: float) -> Obstacle | None:
+    """Return why the node's team needs it. Unlike the node's own duties, such a need is billed."""
+    if facts.has_workers:
+        return Obstacle.WORKERS
+    if facts.timer_at < now + _SHORTEST_SLEEP_MINUTES * minute:
+        return Obstacle.TIMER
+    if now < facts.needed_until:
+        return facts.needed_for
+    return None
+
+
 def find_next_duty(facts: Facts, now: float, minute: float) -> Obstacle | float:
     """Return why the node may not sleep, or else the time at which it is needed again."""
-    soon = now + _SHORTEST_SLEEP_MINUTES * minute
+    if need := find_need(facts, now, minute):
+        return need
     obstacles = {
-        Obstacle.WORKERS: facts.has_workers,
-        Obstacle.TIMER: facts.timer_at < soon,
-        Obstacle.CHECK: facts.check_at < soon,
+        Obstacle.CHECK: facts.check_at < now + _SHORTEST_SLEEP_MINUTES * minute,
         Obstacle.ARCHIVE: not facts.is_archived,
-        Obstacle.CLIENTS: facts.has_connections or now < facts.needed_until,
+        Obstacle.CLIENTS: facts.has_connections,
     }
     for obstacle, applies in obstacles.items():
         if applies:

@@ -74,9 +74,10 @@ class Sleeper:
         """Return its part of the node's status."""
         return {
             "sleep": self._find_state(),
+            "is_unneeded": self._dozer.is_unneeded(),
             "is_used": self._record.is_used,
             "used_since": self._record.used_since,
-            "has_senders": self._dozer.duty.has_senders,
+            "has_senders": self._dozer.has_senders,
         }
 
     def explain(self) -> dict[str, Any]:
@@ -138,6 +139,7 @@ class Sleeper:
         async with self._deciding:
             if self.bedtime or await self._try_to_sleep():
                 return json_response({"wake_at": self._record.wake_at})
+            self._dozer.end_use()
         return _NEEDED
 
     async def _try_to_sleep(self) -> bool:

@@ -190,3 +190,33 @@ def test_a_lists_question_is_not_given_as_work(node):
 
     assert "It has had work in the last minutes." not in reasons
     node.put_to_sleep()
+
+
+def test_a_pages_question_does_not_hide_why_the_node_is_awake(node):
+    node.allow_dozing()
+    with node.client() as client:
+        client.deploy(ONE_TASK)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(wait_for_job, node)
+        node.wait_until(lambda: node.watch("sleep")["workers"])
+        node.wait_for_doze()
+
+        asking = pool.submit(node.watch, "overview")
+        reasons = {node.watch("sleep")["reason"]}
+        while not asking.done():
+            reasons.add(node.watch("sleep")["reason"])
+        with node.client() as client:
+            client.start()
+
+    assert reasons == {"Workers are asking for jobs."}
+
+
+def test_a_node_that_never_had_a_client_names_none(tmp_path):
+    with SleepyNode(tmp_path) as node:
+        node.allow_dozing()
+        reasons = set()
+
+        while reason := node.watch("sleep")["reason"]:
+            reasons.add(reason)
+
+    assert not [reason for reason in reasons if "client" in reason or "work" in reason]

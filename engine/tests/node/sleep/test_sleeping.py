@@ -7,6 +7,7 @@ import time
 
 import pytest
 from tests.languages.bpmn.build import catch, end, process, service_task, start, timer
+from tests.node.backup.store import with_limit
 from tests.node.process import ONE_TASK, run_command
 from tests.node.sleep.sleepers import SleepyNode
 
@@ -136,3 +137,40 @@ def test_the_waking_call_is_refused_if_its_token_was_revoked_during_the_sleep(no
 def test_a_pod_starts_with_the_revocations_in_its_settings(tmp_path, left, status):
     with SleepyNode(tmp_path, "--revocations", left) as node, node.client(sub="leaver") as leaver:
         assert leaver.http.get("topology").status_code == status
+
+
+def test_a_node_that_stays_awake_only_for_its_own_check_ends_its_use(tmp_path):
+    # The daily check is then always too near for a sleep.
+    program = with_limit("flowplane_engine.node.sleep.schedule", "_SHORTEST_SLEEP_MINUTES", 10**7)
+    with SleepyNode(tmp_path, program=program) as node:
+        node.allow_dozing()
+        node.wait_until(lambda: node.status()["is_unneeded"])
+
+        wake_at = node.ask_to_sleep()
+
+        assert wake_at is None
+        assert node.status()["is_used"] is False
+
+
+def test_a_node_that_stays_awake_for_a_timer_stays_in_use(tmp_path):
+    program = with_limit("flowplane_engine.node.sleep.schedule", "_SHORTEST_SLEEP_MINUTES", 10**7)
+    with SleepyNode(tmp_path, program=program) as node:
+        start_timer(node, "PT1H")
+        node.allow_dozing()
+        node.wait_for_doze()
+
+        node.ask_to_sleep()
+
+        assert node.status()["is_used"] is True
+
+
+def test_a_woken_node_notes_its_first_work_at_once(node):
+    node.stop()
+    record = node.folder / "sleep.json"
+    record.write_text('{"doze_seconds":300,"is_used":false,"is_asleep":true}')
+    node.start()
+
+    start_timer(node, "PT1H")
+
+    # A request for the status would notice the client's token, which a webhook or a timer does not have.
+    assert json.loads(record.read_text())["is_used"] is True
