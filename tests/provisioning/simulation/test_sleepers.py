@@ -10,6 +10,7 @@ from provisioning.models import Cluster, ClusterReading, ClusterUse, Region
 from provisioning.monitoring import readings
 from provisioning.reconciler import engine_access, periodic
 from provisioning.selectors.moves import find_recovery_source
+from provisioning.services.moves.requests import move_cluster
 from provisioning.services.operator.sanctions import use
 from tenants.db_time import database_now
 from tests.provisioning.simulation import faults
@@ -97,7 +98,7 @@ def test_the_preview_of_a_move_says_that_the_target_has_no_waker(world, judge):
     world.regions["south"].can_wake = lambda: False
     periodic.sync_region_records()
 
-    preview = services.preview(services.move_cluster, actor=world.actor, cluster_id=world.cluster_id, region="south")
+    preview = services.preview(move_cluster, actor=world.actor, cluster_id=world.cluster_id, region="south")
 
     assert "billed as usual" in str(preview.warnings)
     assert world.row.sleep_warning == ""
