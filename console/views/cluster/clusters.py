@@ -203,7 +203,7 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
             services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
         )
         ending = preview_end_of_sleep(request, row, change)
-        if not ending and call_service(form, change):
+        if not ending and call_service(form, change) is not None:
             messages.success(request, "Saved.")
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)

@@ -89,7 +89,7 @@ def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRes
         fields["expected_generation"] = fields.pop("generation")
         change = partial(services.update_cluster, actor=actor, cluster_id=cluster_id, **fields)
         ending = preview_end_of_sleep(request, row, change)
-        if not ending and call_service(form, change):
+        if not ending and call_service(form, change) is not None:
             messages.success(request, "The sleep setting was saved.")
             return redirect("console:cluster_settings", cluster_id)
     context = {"cluster": detail, "form": form, "obstacle": row.sleep_obstacle, "ending": ending}
