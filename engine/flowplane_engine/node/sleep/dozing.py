@@ -244,6 +244,10 @@ class Dozer:
         verifier = self.parts.verifier
         server = self.parts.server
         if verifier is not None:
+            if verifier.first_used_at:
+                # Billing begins with the first of the calls since the last check.
+                self._note_use(verifier.first_used_at, Obstacle.CLIENTS)
+                verifier.first_used_at = 0.0
             used_at = verifier.used_at
         elif server.has_connections:
             used_at = time.time()

@@ -1,6 +1,7 @@
 """A node without clients gives up its process or its port, and comes back for a client or a timer."""
 
 import json
+import math
 import shutil
 import socket
 import time
@@ -174,3 +175,17 @@ def test_a_woken_node_notes_its_first_work_at_once(node):
 
     # A request for the status would notice the client's token, which a webhook or a timer does not have.
     assert json.loads(record.read_text())["is_used"] is True
+
+
+def test_a_woken_node_is_in_use_from_the_first_of_several_calls(node):
+    node.stop()
+    (node.folder / "sleep.json").write_text('{"doze_seconds":300,"is_used":false,"is_asleep":true}')
+    node.start()
+
+    with node.client() as client:
+        client.http.get("topology")
+        first_call_ended = math.ceil(time.time())
+        node.wait_until(lambda: time.time() > first_call_ended)
+        client.http.get("topology")
+
+    assert 0 < node.status()["used_since"] <= first_call_ended

@@ -59,6 +59,7 @@ class TokenVerifier:
 
     Attributes:
         used_at: when a client last showed a valid token, in seconds since 1970.
+        first_used_at: when a client first did so after this was set to 0.
     """
 
     def __init__(
@@ -80,6 +81,7 @@ class TokenVerifier:
         self._own_names = (self._audiences.name, *earlier_audiences)
         self._revocations = revocations
         self.used_at = 0.0
+        self.first_used_at = 0.0
         self._key_file = TokenKeyFile(key_file)
         self._watched_keys = self._key_file.latest()
         self._use(self._watched_keys)
@@ -162,6 +164,7 @@ class TokenVerifier:
             self._remember(token, grant)
         if PASSIVE_SCOPE not in grant.scopes:
             self.used_at = now
+            self.first_used_at = self.first_used_at or now
         return grant
 
     def _use(self, keys: TokenKeys) -> None:
