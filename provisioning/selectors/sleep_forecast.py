@@ -33,15 +33,23 @@ def query_sleepers(organization_ids: Collection[UUID], now: datetime) -> QuerySe
             switched_at=Subquery(switches.values("created_at")[:1]),
             # One suspension is no habit, as in the forecast of any other cluster.
             is_suspended_regularly=Exists(operations.filter(kind=OperationKind.SUSPEND)[1:]),
-            will_resume=Exists(SleepState.objects.filter(cluster=OuterRef("pk"), reason__in=_DAILY_REASONS)),
+            sleep_reason=Subquery(SleepState.objects.filter(cluster=OuterRef("pk")).values("reason")),
         )
     )
 
 
 def describe_sleeper(row: Any) -> Sleeper | None:
     """Return how a row of `query_sleepers` sleeps, or None if it continues as it is now."""
-    if row.lifecycle != Lifecycle.RUNNING and not row.will_resume:
+    if row.lifecycle != Lifecycle.RUNNING and not _will_resume(row):
         return None
     if not (row.saves_by_sleep or row.is_suspended_regularly):
         return None
     return Sleeper(row.size_id, row.created_at, row.switched_at or row.created_at)
+
+
+def _will_resume(row: Any) -> bool:
+    if row.lifecycle != Lifecycle.SUSPENDED or row.is_suspended_by_operator:
+        return False
+    if row.sleep_reason:
+        return row.sleep_reason in _DAILY_REASONS
+    return bool(row.is_suspended_regularly)

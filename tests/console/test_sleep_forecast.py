@@ -9,7 +9,7 @@ from billing.models import Resource, UsageSpan
 from billing.pricing.projection import Forecast
 from billing.selectors.forecast import forecast_months
 from provisioning import services
-from provisioning.models import Cluster, Operation, SleptTime
+from provisioning.models import Cluster, Operation, SleepState, SleptTime
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_span
 from tests.provisioning.conftest import use_system_role
 from tests.provisioning.rows import make_healthy
@@ -61,6 +61,19 @@ def test_the_last_week_repeats_until_sleep_ends(forecast, fields, hours_to_come)
 
 def test_a_suspended_sleeper_stays_suspended(forecast):
     assert forecast(240, DAILY, lifecycle="suspended").high == 60 * 168
+
+
+@pytest.mark.parametrize(
+    ("reason", "fields", "hours_to_come"),
+    [("", {}, 60), ("budget", {}, 0), ("budget_confirmed", {}, 0), ("", {"suspension_reason": "Abuse"}, 0)],
+)
+def test_a_nightly_suspension_ends_unless_it_is_imposed(forecast, alice, orders, reason, fields, hours_to_come):
+    for change in (services.suspend_cluster, services.resume_cluster, services.suspend_cluster):
+        change(actor=alice.actor, cluster_id=orders.row.pk)
+    Operation.objects.update(created_at=NOW)
+    SleepState.objects.create(organization=alice.organization, cluster=orders.row, reason=reason)
+
+    assert forecast(240, DAILY, **fields).net == (60 + hours_to_come) * 168
 
 
 def test_an_old_cluster_that_begins_to_sleep_may_save_everything(forecast, alice, orders):
