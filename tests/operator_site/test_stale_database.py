@@ -12,7 +12,7 @@ from django.urls import reverse
 from provisioning import services
 from provisioning.models import Installation, Orphan, Region
 from provisioning.reconciler import periodic
-from provisioning.services import orphans
+from provisioning.services import orphans, stale_database
 from provisioning.services.cluster.schedules import start_due_backups
 from tenants import audit
 from tenants import services as tenancy
@@ -149,6 +149,44 @@ def test_a_member_is_limited_again_and_keeps_the_role(alice, developer, admins, 
     developer.refresh_from_db()
     assert developer.effective_limits == ONLY_DEV
     assert developer.role == Role.ADMIN
+
+
+@pytest.mark.parametrize("keeps_old", [True, False])
+def test_limits_are_repeated_without_a_lost_cluster(alice, cluster, developer, keeps_old):
+    group = groups.create_group(actor=alice.actor, name="Guests")
+    credential = make_credential(alice, scopes=["clusters:read"]).credential
+    kept = frozenset([cluster.pk] if keeps_old else [])
+
+    with lost_changes():
+        new = services.create_cluster(actor=alice.actor, request=cluster_request(name="new")).cluster
+        change = {"actor": alice.actor, "limits": Limits(kept | {new.pk})}
+        limit_member(membership_id=developer.pk, **change)
+        limit_group(group_id=group.pk, **change)
+        tenancy.update_credential(credential_id=credential.pk, **change)
+
+    for row in (developer, group, credential):
+        row.refresh_from_db()
+        assert Limits.from_json(row.limits) == Limits(kept)
+
+
+@pytest.mark.parametrize(
+    ("action", "is_own"), [("member.role_changed", False), ("member.limits_changed", True), ("member.removed", False)]
+)
+def test_a_flood_of_changes_displaces_no_others_and_is_reported(site, alice, developer, monkeypatch, action, is_own):
+    monkeypatch.setattr(stale_database, "MAX_RECORDED_CREDENTIALS", 3)
+    busy = alice if is_own else make_person()
+    leaver = make_person(alice.organization, role=Role.ADMIN).membership
+
+    with lost_changes():
+        tenancy.change_role(actor=alice.actor, membership_id=developer.pk, role=Role.VIEWER)
+        tenancy.remove_member(actor=alice.actor, membership_id=leaver.pk)
+        for _ in range(3):
+            audit.record(busy.actor, action=action, target=Membership(pk=uuid4(), organization=busy.organization))
+
+    installation = Installation.objects.get()
+    assert [it.role for it in Membership.objects.filter(pk__in=[developer.pk, leaver.pk])] == [Role.VIEWER]
+    assert [it[:2] for it in installation.report["not_repeated"]] == [["organization", str(busy.organization.pk)]]
+    assert "too many to record" in site.get(page_of(installation)).text
 
 
 def test_a_lost_transfer_of_ownership_is_reported(site, alice, developer):

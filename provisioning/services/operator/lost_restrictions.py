@@ -18,12 +18,14 @@ from django.db.models import OuterRef, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import Conflict, ControlPlaneError
+from provisioning.services.operator.recent_changes import RecentChanges
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
 from tenants.cluster_scopes import CLUSTER_SCOPES
 from tenants.db_time import database_now
 from tenants.limits import Limits
 from tenants.models import (
+    Audience,
     AuditEvent,
     Credential,
     GroupMember,
@@ -48,12 +50,17 @@ _Rights = Mapping[str, Any]
 _USER_FLAGS = ("is_active", "is_staff", "is_superuser")
 
 
-def list_rights(span: timedelta, *, limit: int) -> dict[str, Mapping[str, _Rights | None]]:
-    """Return the present rights of what the latest changes concern, by kind and id. What has ended has None."""
-    events = AuditEvent.objects.filter(action__in=CHANGES_OF_RIGHTS, at__gt=Now() - span).order_by("-at")
+def list_rights(span: timedelta, *, limit: int) -> tuple[dict[str, Mapping[str, _Rights | None]], list[list[str]]]:
+    """Return the present rights of what the latest changes concern, by kind and id. What has ended has None.
+
+    Also return the report of the changes beyond the limit.
+    """
+    events = AuditEvent.objects.filter(action__in=CHANGES_OF_RIGHTS, at__gt=Now() - span)
+    changes = RecentChanges("changes of rights", events, "at", ("organization", "action"))
+    recorded = list(changes.order_fairly().values_list("action", "target_id", "changes__email")[:limit])
     ids: dict[str, set[str]] = defaultdict(set)
     addresses: set[str] = set()
-    for action, target_id, pair in events.values_list("action", "target_id", "changes__email")[:limit]:
+    for action, target_id, pair in recorded:
         ids[action.split(".")[-2]].add(target_id)
         # An event of a group names its member only by the address.
         addresses.update(filter(None, pair or ()))
@@ -63,7 +70,7 @@ def list_rights(span: timedelta, *, limit: int) -> dict[str, Mapping[str, _Right
     changed_groups = MemberGroup.objects.filter(pk__in=ids["group"])
     credentials = Credential.objects.filter(pk__in=ids["credential"], revoked_at=None)
     users = User.objects.filter(pk__in=ids["user"])
-    return {
+    rights: dict[str, Mapping[str, _Rights | None]] = {
         **{kind: dict.fromkeys(ids[kind]) for kind in ("invitation", "scim_token", "operatortoken")},
         "user": {str(it.pk): {name: getattr(it, name) for name in (*_USER_FLAGS, "operator_roles")} for it in users},
         "group": dict.fromkeys(ids["group"])
@@ -77,6 +84,7 @@ def list_rights(span: timedelta, *, limit: int) -> dict[str, Mapping[str, _Right
             for it in credentials
         },
     }
+    return rights, changes.report_omitted(limit) if len(recorded) == limit else []
 
 
 def repeat_restrictions(rights: Mapping[str, Mapping[str, Any]]) -> list[list[str]]:
@@ -114,11 +122,13 @@ def _has_further_rights(role: str, recorded: str) -> bool:
     return bool(permissions_of(Role(role)) - permissions_of(Role(recorded)))
 
 
-def _narrow(present: Limits | None, recorded: Limits | None) -> Limits | None:
+def _narrow(actor: Actor, present: Limits | None, recorded: Limits | None) -> Limits | None:
     """Return what both admit, or None if the present limits can stay."""
     if recorded is None or recorded.includes(present):
         return None
-    return recorded.within(present)
+    # Limits cannot name a cluster that was created after the copy.
+    known = Audience.objects.for_organization(actor.organization).filter(pk__in=recorded.clusters)
+    return replace(recorded, clusters=frozenset(known.values_list("pk", flat=True))).within(present)
 
 
 def _restrict_group(actor: Actor, group: MemberGroup, rights: _Rights | None) -> None:
@@ -127,7 +137,7 @@ def _restrict_group(actor: Actor, group: MemberGroup, rights: _Rights | None) ->
         return
     if group.role and (not rights["role"] or _has_further_rights(group.role, rights["role"])):
         groups.set_group_role(actor=actor, group_id=group.pk, role=rights["role"])
-    if limits := _narrow(Limits.from_json(group.limits), Limits.from_json(rights["limits"])):
+    if limits := _narrow(actor, Limits.from_json(group.limits), Limits.from_json(rights["limits"])):
         limit_group(actor=actor, group_id=group.pk, limits=limits)
 
 
@@ -144,7 +154,7 @@ def _lower_role(actor: Actor, member: Membership, rights: _Rights) -> None:
 def _limit_member(actor: Actor, member: Membership, rights: _Rights) -> None:
     """The member's own limits also stand in for those of a group that they joined after the copy."""
     recorded = None if rights["role"] == Role.OWNER else Limits.from_json(*rights["limits"])
-    if limits := _narrow(member.effective_limits, recorded):
+    if limits := _narrow(actor, member.effective_limits, recorded):
         limited = limit_member(actor=actor, membership_id=member.pk, limits=limits)
         if not limits.includes(limited.effective_limits):
             raise Conflict("A group gives this member clusters that they had lost. Check the limits of their groups.")
@@ -152,7 +162,7 @@ def _limit_member(actor: Actor, member: Membership, rights: _Rights) -> None:
 
 def _restrict_credential(actor: Actor, credential: Credential, rights: _Rights) -> None:
     changes: dict[str, Any] = {}
-    if limits := _narrow(Limits.from_json(credential.limits), Limits.from_json(rights["limits"])):
+    if limits := _narrow(actor, Limits.from_json(credential.limits), Limits.from_json(rights["limits"])):
         changes["limits"] = limits
     scopes = set(credential.scopes or CLUSTER_SCOPES)
     if rights["scopes"] and not scopes.issubset(rights["scopes"]):

@@ -14,6 +14,7 @@ from common.errors import ControlPlaneError
 from provisioning.models import Cluster
 from provisioning.services.operator import suspensions
 from provisioning.services.operator.lost_restrictions import act_in, list_rights, repeat_restrictions
+from provisioning.services.operator.recent_changes import RecentChanges
 from provisioning.services.operator.run import ActionRun
 from tenants import audit
 from tenants.errors import DEBT_REASON
@@ -27,21 +28,36 @@ _NO_OPERATORS_REASON = ("", DEBT_REASON)
 
 
 def list_withdrawals(span: timedelta, *, limit: int) -> dict[str, Any]:
-    """Return by kind the ids of what has lost its access lately or is suspended by an operator, and the `rights`."""
+    """Return by kind the ids of what has lost its access lately or is suspended by an operator, and the `rights`.
+
+    `omitted` reports the changes beyond the limit of each kind.
+    """
     since = Now() - span
-    removals = AuditEvent.objects.filter(action="member.removed", at__gt=since).order_by("-at")
+    removals = AuditEvent.objects.filter(action="member.removed", at__gt=since)
+    revoked = Credential.objects.filter(revoked_at__gt=since)
+    disabled = Credential.objects.filter(disabled_at__gt=since)
+    secrets = CredentialSecret.objects.filter(revoked_at__gt=since)
+    recent = {
+        "member": RecentChanges("removals of members", removals, "at"),
+        "credential": RecentChanges("revocations of credentials", revoked, "revoked_at"),
+        "disabled credential": RecentChanges("changes that disabled credentials", disabled, "disabled_at"),
+        "secret": RecentChanges("revocations of secrets", secrets, "revoked_at"),
+    }
     rows: dict[str, QuerySet[Any]] = {
-        "credential": Credential.objects.filter(revoked_at__gt=since).order_by("-revoked_at"),
-        "disabled credential": Credential.objects.filter(disabled_at__gt=since).order_by("-disabled_at"),
-        "secret": CredentialSecret.objects.filter(revoked_at__gt=since).order_by("-revoked_at"),
+        **{kind: changes.order_fairly() for kind, changes in recent.items()},
         "organization": Organization.objects.exclude(suspension_reason__in=_NO_OPERATORS_REASON),
         "cluster": Cluster.objects.live().exclude(suspension_reason=""),
     }
+    members = rows.pop("member").values_list(Value("member"), "target_id")[:limit]
     others = (found.values_list(Value(kind), Cast("pk", TextField()))[:limit] for kind, found in rows.items())
     withdrawals: dict[str, list[str]] = {}
-    for kind, key in removals.values_list(Value("member"), "target_id")[:limit].union(*others):
+    for kind, key in members.union(*others):
         withdrawals.setdefault(kind, []).append(key)
-    return {**withdrawals, "rights": list_rights(span, limit=limit)}
+    rights, omitted = list_rights(span, limit=limit)
+    for kind, changes in recent.items():
+        if len(withdrawals.get(kind, ())) == limit:
+            omitted += changes.report_omitted(limit)
+    return {**withdrawals, "rights": rights, "omitted": omitted}
 
 
 def repeat_withdrawals(withdrawals: Mapping[str, Any]) -> list[list[str]]:
@@ -64,7 +80,7 @@ def repeat_withdrawals(withdrawals: Mapping[str, Any]) -> list[list[str]]:
                     repeat(row)
             except ControlPlaneError as error:
                 failures.append([kind, str(row.pk), error.message])
-    return failures + repeat_restrictions(withdrawals.get("rights", {}))
+    return [*failures, *repeat_restrictions(withdrawals.get("rights", {})), *withdrawals.get("omitted", ())]
 
 
 def _revoke_credential(row: Credential) -> None:
