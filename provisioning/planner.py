@@ -218,8 +218,7 @@ def plan_sleep(desired: DesiredCluster, observed: ObservedCluster, *, is_needed:
     if desired.sleeps_when_unused == (sleep.phase is SleepPhase.OFF):
         return SleepAction.SEND_SETTING
     may_lose_calls = observed.wakes_slowly and sleep.has_senders and not desired.sleeps_with_webhooks
-    is_due = sleep.phase in (SleepPhase.READY, SleepPhase.CLOSED) or (sleep.is_used and sleep.is_unneeded)
-    if may_sleep and not may_lose_calls and is_due:
+    if may_sleep and not may_lose_calls and sleep.is_due:
         return SleepAction.SLEEP
     return None
 

@@ -43,6 +43,11 @@ class ObservedSleep:
         return self.phase is not None and self.phase.is_away
 
     @property
+    def is_due(self) -> bool:
+        """Whether a request to sleep would put it to sleep, or at least end its billed use."""
+        return self.phase in (SleepPhase.READY, SleepPhase.CLOSED) or (self.is_used and self.is_unneeded)
+
+    @property
     def is_dozing(self) -> bool:
         """Whether it serves without its view and its log server."""
         return self.phase in (SleepPhase.DOZING, SleepPhase.READY)

@@ -28,6 +28,8 @@ from provisioning.planner import (
     RemoveCluster,
     RestoreData,
     SetFreeze,
+    SleepAction,
+    plan_sleep,
 )
 from provisioning.reconciler import delays
 from provisioning.services import ReconcileResult
@@ -40,6 +42,9 @@ def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> Reconci
     if inputs.awaits_upgrade_backup:
         return ReconcileResult(observed, None, executed=True, due_in_seconds=0.0)
     seconds = delays.adjust_to_sleep(delays.idle_seconds(inputs.row.region, observed), observed)
+    if plan_sleep(inputs.desired, observed, is_needed=False) is SleepAction.SLEEP:
+        # Flowplane's own work has kept it awake, and no watch reports the end of that.
+        seconds = min(seconds, delays.UNWATCHED_SECONDS)
     seconds *= random.uniform(0.8, 1.2)  # noqa: S311 - jitter, not security
     if not inputs.is_in_undo_window:
         return ReconcileResult(observed, None, due_in_seconds=seconds)

@@ -20,7 +20,7 @@ from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.errors import NoCapacity
 from provisioning.planner import Action, SleepAction, StopEngine, Wait
-from provisioning.reconciler import delays, engine_access, metering, results
+from provisioning.reconciler import delays, engine_access, metering
 from provisioning.services import ReconcileResult
 from provisioning.services.maintenance.waves.members import find_end_of_observation
 from provisioning.services.operator.sanctions import use
@@ -67,7 +67,8 @@ def advance(
         case SleepAction.SLEEP if isinstance(backend, CanSleep):
             _collect(inputs, backend, observed)
             if backend.sleep(inputs.desired, fencing_token=row.fencing_token):
-                return results.converged(inputs, replace(observed, sleep=sleep.ObservedSleep(SleepPhase.ASLEEP)))
+                observed = replace(observed, sleep=sleep.ObservedSleep(SleepPhase.ASLEEP))
+            # Look again soon in either case, because a watch misses a sleep that ends between two of its polls.
             return ReconcileResult(observed, None, due_in_seconds=delays.UNWATCHED_SECONDS)
     return None
 

@@ -178,6 +178,16 @@ def test_a_stock_client_wakes_it_without_flowplane_and_is_billed_from_then(stack
     assert billed_since.timestamp() == used_since
 
 
+def test_it_is_not_billed_while_only_an_outage_of_the_store_keeps_it_awake(stack, sleeper):
+    sleeper.wait_for_sleep()
+
+    with stack.without("store"):
+        assert sleeper.post("/inbound/orders", json={}).ok
+        wait_until(lambda: not sleeper.node.report().sleep.is_used and not sleeper.is_billed(), "The bill's end")
+
+        assert sleeper.read_mark() is None
+
+
 def test_a_webhook_wakes_it_unless_it_is_suspended(stack, sleeper):
     sleeper.wait_for_sleep()
     assert sleeper.post("/inbound/orders", json={}).ok

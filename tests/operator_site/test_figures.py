@@ -139,3 +139,11 @@ def test_a_region_shows_its_capacity_and_when_it_is_full(site, alice, region):
 def test_a_customers_request_cannot_read_the_figures(model):
     with web_role(), pytest.raises(ProgrammingError, match="permission denied"), transaction.atomic():
         model.objects.exists()
+
+
+@pytest.mark.parametrize("is_used", [True, False])
+def test_an_unneeded_node_is_ready_for_a_request_to_sleep_while_it_is_billed(is_used):
+    status = {"state": "serving", "reason": "", "sleep": "dozing", "is_unneeded": True, "is_used": is_used}
+    client = SimpleNamespace(request=lambda *_, **__: SimpleNamespace(content=status))
+
+    assert read_figures(client).is_ready_to_sleep is is_used

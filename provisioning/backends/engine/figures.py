@@ -8,10 +8,9 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from flowplane_shared.load import PERIOD_COUNT, LoadPeriod, read_period
-from flowplane_shared.sleep import SleepPhase
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.losses import read_last_fault
-from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
+from provisioning.backends.engine.node import TIMEOUTS, NodeStatus, read_sleep
 from provisioning.backends.engine.stores.manifests import KEY_ID, MAX_KEY_IDS
 
 _MAX_NUMBER = 2**53
@@ -89,7 +88,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             is_log_server_outdated=body.get("is_log_server_outdated") is not False,
             sealing_key_ids=_key_ids(body.get("sealing_key_ids")),
             view=_read_view(body),
-            is_ready_to_sleep=body.get("sleep") == SleepPhase.READY,
+            is_ready_to_sleep=read_sleep(body).is_due,
             history_lost_at_ms=read_last_fault(body),
             load=_load(body.get("load")),
             led_partitions=_count_led(body),

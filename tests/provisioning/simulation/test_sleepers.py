@@ -249,3 +249,29 @@ def test_a_use_is_billed_at_its_size_although_a_request_comes_before_flowplane_s
     assert span.since == used_since
     assert now <= span.until <= datetime.now(UTC)
     assert world.row.unchecked_sleeps == []
+
+
+def test_a_wake_right_after_the_sleep_is_noticed_although_the_watch_misses_both(world):
+    start_sleeper(world)
+    world.has_clients = False
+    world.watch_misses_changes = True
+    world.run(HOUR, until=lambda: world.row.is_asleep)
+    assert world.row.is_asleep
+
+    world.has_clients = True
+    world.run(40)
+
+    assert "running_time" in list_billed(world)
+
+
+def test_an_unused_cluster_sleeps_soon_after_the_operation_that_kept_it_awake(world):
+    judge = start_sleeper(world)
+    world.has_clients = False
+    world.watch_misses_changes = True
+    backup = judge.send("back_up")
+    world.engine.nodes[0].needed_until = world.clock.seconds
+    world.finish(backup)
+
+    world.run(30)
+
+    assert world.row.is_asleep

@@ -42,6 +42,7 @@ class World:
     clears_up_moves: bool = True
     # Called with the id of each operation, at the moment at which a worker ends it.
     on_end: Callable = lambda _operation_id: None
+    watch_misses_changes: bool = False
     _was_serving: bool = False
     _watched: dict = field(default_factory=dict)
     _numbers: count = field(default_factory=count)
@@ -148,7 +149,7 @@ class World:
                         engine.note_use()
                 state = [(node.is_running, engine.status_of(node_id)) for node_id, node in engine.nodes.items()]
                 state += [engine.sleep_of(node_id) for node_id, node in engine.nodes.items() if node.may_doze]
-                if self._watched.get((slug, cluster_id)) != state:
+                if self._watched.get((slug, cluster_id)) != state and not self.watch_misses_changes:
                     self._watched[slug, cluster_id] = state
                     workqueue.enqueue(cluster_id)
                 if cluster_id == self.cluster_id and engine.serves:
