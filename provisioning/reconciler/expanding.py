@@ -49,7 +49,8 @@ def advance(inputs: read.ReconcileInput, observed: ObservedCluster, change: Reco
         return ReconcileResult(observed, _WAITING, error_code=error.code, error_message=message, is_permanent=True)
     if waits_for := waits_for or observed.management_failure:
         return ReconcileResult(observed, _WAITING, waits_for=waits_for)
-    if not supports(desired.release.version, Feature.DISK_EXPANSION):
+    # Until an upgrade has its backup, the desired release is still the earlier one.
+    if not supports(desired.release.version, Feature.DISK_EXPANSION) and not inputs.awaits_upgrade_backup:
         # No wait can help, and an expansion has promised to restart nothing.
         requested_disks.record_arrival(inputs.row, disk_mib)
         raise ResizeFailed(_LACKS_UPGRADE)
