@@ -201,7 +201,7 @@ def test_an_outage_is_a_stall_and_what_kafka_deletes_meanwhile_is_lost(client, k
         ({"topics": ["orders/*"]}, "A topic's name"),
         ({"kafka": {"bootstrap_servers": "kafka.test:99999"}}, "HOST:PORT"),
         ({"kind": "events", "message": {"name": "paid"}}, "Only a source of the kind messages"),
-        ({"message": {"correlation_key": "order.id"}}, "subject, key, or a path"),
+        ({"message": {"correlation_key": "order.id"}}, "subject, key, header.NAME, or a path"),
         ({"message": {"time_to_live_seconds": 0}}, "time_to_live_seconds"),
     ],
 )
