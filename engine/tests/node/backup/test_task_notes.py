@@ -5,11 +5,14 @@ import shutil
 import pytest
 from tests.node.backup.cells.restores import restart_all
 from tests.node.backup.store import back_up, find_point, note_time, restart
+from tests.node.canary import list_files_with_data
 from tests.node.cluster.nodes import Cluster
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import change
 from tests.view.tasks.office import MODEL
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
@@ -100,3 +103,28 @@ def test_the_rollback_of_a_restore_brings_the_later_notes_back(tmp_path, prefix)
         restart(node, *VIEW, *prefix.options, "--data-epoch", "0")
 
         assert read_notes(client, task) == (["Comment 1", "Comment 2"], '{"amount": 2}')
+
+
+def test_a_restored_backup_keeps_no_byte_of_erased_notes_or_earlier_values(tmp_path, prefix):
+    def wait_until_clean():
+        wait_until(lambda: client.ask("erasures")["items"][0]["state"] == "clean", seconds=400)
+
+    with NodeProcess(tmp_path / "data", *VIEW, *prefix.options) as node, ViewClient(node.port, retries=True) as client:
+        client.deploy(MODEL)
+        client.post("process-instances", processDefinitionId="process", businessId="canary-7")
+        task = f"tasks/{client.keys('tasks')[0]}"
+        change(client, "POST", f"{task}/comments", text="canary comment")
+        change(client, "PUT", f"{task}/draft", form_data='{"centre": "canary draft"}')
+        for value in ('["canary-7"]', "[]"):
+            change(client, "POST", "cluster-variables", name="blocked", value=value)
+        assert back_up(node) == "done"
+        change(client, "POST", "erasures", business_key="canary-7", cancel_running=True)
+        wait_until_clean()
+        assert list_files_with_data(node.folder) == []
+
+    restoring = *VIEW, *prefix.restoring(1)
+    with NodeProcess(tmp_path / "copy", *restoring) as node, ViewClient(node.port, retries=True) as client:
+        wait_until_clean()
+
+        assert [it["is_erased"] for it in client.ask("changes", kind="cluster_variable")["items"]] == [True, True]
+        assert list_files_with_data(node.folder) == []

@@ -145,6 +145,33 @@ def test_a_job_limit_and_a_cluster_variable_hold_in_both_cells(client, name):
     assert len(jobs + client.take_jobs(name)) == 3
 
 
+def take_all(client, job_type, count):
+    jobs = []
+    wait_until(lambda: jobs.extend(client.take_jobs(job_type)) or len(jobs) >= count)
+    return jobs
+
+
+def test_a_paused_job_type_waits_in_both_cells_until_it_is_resumed(client, name):
+    keys = start_orders(client, name)
+    send(client, "POST", "job-limits", type=name, is_paused=True)
+    assert client.take_jobs(name) == []
+
+    send(client, "POST", "job-limits", type=name, is_paused=False)
+
+    assert {it["processInstanceKey"] for it in take_all(client, name, len(keys))} == set(keys)
+
+
+def test_the_waiting_retries_of_both_cells_are_released(client, name):
+    keys = start_orders(client, name)
+    for job in take_all(client, name, len(keys)):
+        client.post(f"jobs/{job['jobKey']}/failure", retries=2, retryBackOff=7_200_000)
+
+    repair = send(client, "POST", "repairs", action={"type": "retry_now"}, filter={"process": name})
+
+    assert finish(client, repair["id"]) == len(keys)
+    assert [it["retries"] for it in take_all(client, name, len(keys))] == [2] * len(keys)
+
+
 def test_previews_count_the_instances_of_both_cells_and_a_migration_moves_them(client, name):
     keys = start_orders(client, name)
     renamed = process(start(), service_task("charge", name), end(), process_id=name)
