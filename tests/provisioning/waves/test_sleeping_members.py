@@ -20,7 +20,7 @@ class SleepyMember:
         self._id = fleet.first.pk
         self._phase = SleepPhase.READY
         self._observe = fleet.region.observe
-        vars(fleet.region).update(observe=self.observe, sleep=self.sleep, wake=self.wake)
+        vars(fleet.region).update(observe=self.observe, sleep=self.sleep, wake=self.wake, can_wake=lambda: True)
         Cluster.objects.filter(pk=self._id).update(sleeps_when_unused=True, is_sleep_confirmed=True)
 
     def observe(self, desired):
