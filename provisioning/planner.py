@@ -212,13 +212,12 @@ def plan_sleep(desired: DesiredCluster, observed: ObservedCluster, *, is_needed:
     sleep = observed.sleep
     if sleep.phase is None or desired.lifecycle is not Lifecycle.RUNNING:
         return None
-    may_sleep = desired.sleeps_when_unused and observed.can_sleep and not is_needed
+    may_sleep = observed.lets_sleep(desired) and not is_needed
     if sleep.is_away and not may_sleep:
         return SleepAction.WAKE
     if desired.sleeps_when_unused == (sleep.phase is SleepPhase.OFF):
         return SleepAction.SEND_SETTING
-    may_lose_calls = observed.wakes_slowly and sleep.has_senders and not desired.sleeps_with_webhooks
-    if may_sleep and not may_lose_calls and sleep.is_due:
+    if may_sleep and sleep.is_due:
         return SleepAction.SLEEP
     return None
 

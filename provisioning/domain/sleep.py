@@ -24,7 +24,7 @@ class ObservedSleep:
     Attributes:
         phase: None if the node does not respond, or cannot doze.
         is_used: it has had an authenticated call or a timer since its last sleep.
-        has_senders: it has inbound webhooks or sender keys.
+        has_senders: it has inbound webhooks or sender keys. For a sleeper: it was allowed to fall asleep with those.
         used_since: when that use began, in seconds since 1970 by the node's clock; 0 if that is unknown.
         lacks_room: its wake is overdue, and waits for memory in its region.
         is_unneeded: at most its own duties keep it awake. A request to sleep then resets `is_used`, even if refused.

@@ -485,6 +485,11 @@ class ObservedCluster:
         """The number of the latest move for which any node takes no clients, or 0."""
         return max((node.frozen_for for node in self.nodes), default=0)
 
+    def lets_sleep(self, desired: DesiredCluster) -> bool:
+        """Return whether the cluster's settings, its region and its senders allow a sleep."""
+        may_lose_calls = self.wakes_slowly and self.sleep.has_senders and not desired.sleeps_with_webhooks
+        return desired.sleeps_when_unused and self.can_sleep and not may_lose_calls
+
     def is_held_by_monitors(self, size: DesiredSize) -> bool:
         """Return whether the engine adds the size's further cells only after a person has deleted its monitors."""
         return size.cells > 1 and bool(self.has_monitors) and 0 < self.open_partitions < size.partitions

@@ -26,6 +26,9 @@ def fields_after(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[s
         since = since or inputs.now
     elif sleep.is_used or not inputs.desired.sleeps_when_unused:
         since = None
+    elif sleep.phase is not None and not result.observed.lets_sleep(inputs.desired):
+        # It only dozes from now on.
+        since = None
     elif since is None and sleep.is_unneeded:
         # It was asked to sleep, and stays awake only for its own duties.
         since = inputs.now

@@ -414,13 +414,13 @@ class Node:
         return Transfer(state)
 
 
-def report_of_sleeper(phase: SleepPhase) -> NodeReport:
+def report_of_sleeper(phase: SleepPhase, *, has_senders: bool = False) -> NodeReport:
     """Return what stands for the report of a node that sleeps or wakes. Only a healthy one falls asleep."""
     return NodeReport(
         NodeStatus.SERVING,
         has_caught_up=True,
         history=(HistoryState.UNKNOWN, ""),
-        sleep=ObservedSleep(phase),
+        sleep=ObservedSleep(phase, has_senders=has_senders),
     )
 
 

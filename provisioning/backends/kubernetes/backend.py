@@ -314,7 +314,8 @@ class KubernetesBackend:
             return False
         fenced = self._writer.acquire(desired, fencing_token)
         workload = read_workload(self._api, desired.cluster_id)
-        return sleep.put_to_sleep(self._api, fenced, workload, self._node(desired, fenced, 0))
+        node = self._node(desired, fenced, 0)
+        return sleep.put_to_sleep(self._api, fenced, workload, node, with_webhooks=desired.sleeps_with_webhooks)
 
     def wake(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `CanSleep`. A node that has only closed its port opens it again within a minute."""

@@ -188,7 +188,7 @@ class Observation:
             endpoint=self._endpoint(),
             restarts=self._workload.starts,
         )
-        reports = {0: report_of_sleeper(phase)}
+        reports = {0: report_of_sleeper(phase, has_senders=self._workload.has_slept_with_webhooks)}
         return with_health(with_reports(observed, self._desired, reports), self._desired, reports)
 
     def _count_requests(self) -> int:

@@ -19,6 +19,7 @@ from provisioning.backends.kubernetes.objects.names import (
     COMPONENT,
     ENGINE,
     HEADROOM,
+    SLEPT_WITH_WEBHOOKS,
     WAKE_AT,
     WAKE_RETRIED,
     WAKER,
@@ -72,7 +73,7 @@ def _is_pod_coming(stateful_set: Object) -> bool:
     return bool(status.get("replicas") or status.get("observedGeneration") != meta(stateful_set).get("generation"))
 
 
-def put_to_sleep(api: Api, fenced: FencedNamespace, workload: Workload, node: Node) -> bool:
+def put_to_sleep(api: Api, fenced: FencedNamespace, workload: Workload, node: Node, *, with_webhooks: bool) -> bool:
     """Remove the pod of a node that agrees. Return whether it has."""
     if workload.stateful_set is None or workload.replicas != 1:
         return False
@@ -84,7 +85,8 @@ def put_to_sleep(api: Api, fenced: FencedNamespace, workload: Workload, node: No
     def write(version: str) -> None:
         if time.monotonic() - asked_at > _PROMISE_SECONDS:
             raise Temporary("The region was too slow to put the cluster to sleep.")
-        metadata = {"resourceVersion": version, "annotations": {WAKE_AT: str(wake_at)}}
+        annotations = {WAKE_AT: str(wake_at), SLEPT_WITH_WEBHOOKS: "true" if with_webhooks else None}
+        metadata = {"resourceVersion": version, "annotations": annotations}
         api.merge(STATEFUL_SET, fenced.namespace, ENGINE, {"metadata": metadata, "spec": {"replicas": 0}})
 
     apply.retry_on_conflict(api, fenced, workload.stateful_set, write)

@@ -22,6 +22,7 @@ from provisioning.backends.kubernetes.objects.kinds import (
 from provisioning.backends.kubernetes.objects.names import (
     CLAIM_PREFIX,
     ENGINE,
+    SLEPT_WITH_WEBHOOKS,
     STARTS,
     WAKE_AT,
     cell_in,
@@ -106,6 +107,10 @@ class Workload:
     def wake_at(self) -> int | None:
         """The wake time of its sleep. The waker cannot remove it, so it outlasts a wake until a reconciliation."""
         return time_in(self.stateful_set or {}, WAKE_AT)
+
+    @property
+    def has_slept_with_webhooks(self) -> bool:
+        return SLEPT_WITH_WEBHOOKS in annotations_in(self.stateful_set or {})
 
     @property
     def has_woken(self) -> bool:

@@ -171,6 +171,16 @@ def test_a_token_that_was_revoked_during_the_sleep_is_refused(sleeper, reader):
     sleeper.client = connect(sleeper.flowplane, reader, sleeper.id)
 
 
+def test_a_sleeper_wakes_when_its_owner_no_longer_accepts_lost_webhooks(sleeper, reader):
+    reader.api("PATCH", f"/clusters/{sleeper.id}", {"sleeps_with_webhooks": True})
+    sleeper.client.start_instance()
+    put_to_sleep(sleeper)
+
+    reader.api("PATCH", f"/clusters/{sleeper.id}", {"sleeps_with_webhooks": False})
+
+    wait_until(lambda: sleeper.has_pod)
+
+
 def test_a_suspension_wins_over_a_wake(sleeper):
     put_to_sleep(sleeper)
     with ThreadPoolExecutor(1) as threads:

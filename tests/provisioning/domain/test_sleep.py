@@ -35,6 +35,8 @@ def test_sleep_needs_one_node_of_a_recent_release(release, nodes, can):
         ("asleep", {}, {}, False, None),
         ("asleep", {}, {}, True, SleepAction.WAKE),
         ("asleep", {}, {"can_sleep": False}, False, SleepAction.WAKE),
+        ("asleep", {}, {"wakes_slowly": True}, False, SleepAction.WAKE),
+        ("asleep", {"sleeps_with_webhooks": True}, {"wakes_slowly": True}, False, None),
         ("asleep", {"lifecycle": Lifecycle.SUSPENDED}, {}, True, None),
     ],
 )

@@ -122,6 +122,8 @@ class Engine:
     # Its region has no memory for a wake.
     lacks_room: bool = False
     has_own_duties: bool = False
+    has_senders: bool = False
+    has_slept_with_webhooks: bool = False
     reports_lack_of_room: bool = False
     has_work: bool = False
     wakes: int = 0
@@ -157,7 +159,7 @@ class Engine:
             SleepPhase.READY: is_unneeded and not self.has_own_duties,
         }
         phase = next((it for it, applies in checks.items() if applies), SleepPhase.AWAKE)
-        return ObservedSleep(phase, node.is_used, used_since=node.used_since, is_unneeded=is_unneeded)
+        return ObservedSleep(phase, node.is_used, self.has_senders, node.used_since, is_unneeded=is_unneeded)
 
     def advance(self):
         """Let everything happen that is due by now."""
@@ -225,7 +227,7 @@ class Engine:
         node, status = self.nodes[node_id], self.status_of(node_id)
         sleep = self.sleep_of(node_id)
         if sleep.is_away:
-            return report_of_sleeper(sleep.phase)
+            return report_of_sleeper(sleep.phase, has_senders=self.has_slept_with_webhooks)
         if status is NodeStatus.NO_RESPONSE:
             return NodeReport(status, sleep=ObservedSleep(lacks_room=self.lacks_room and self.reports_lack_of_room))
         partitions = node.settings.size.partitions // node.settings.size.cells

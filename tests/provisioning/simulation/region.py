@@ -42,6 +42,8 @@ class SimulatedRegion(FakeRegion):
     is_store_down: bool = False
     can_grow_disks: bool = True
     refuses_expansions: bool = False
+    has_waker: bool = True
+    wakes_slowly: bool = False
     observations: int = 0
 
     def advance(self):
@@ -95,7 +97,8 @@ class SimulatedRegion(FakeRegion):
             restarts=max((node.starts for node in engine.nodes.values()), default=0),
             last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
             exits=exits,
-            can_sleep=True,
+            can_sleep=self.has_waker,
+            wakes_slowly=self.wakes_slowly,
         )
         is_replicated = desired.size.replication_factor > 1
         for_clients = {
@@ -217,7 +220,7 @@ class SimulatedRegion(FakeRegion):
                 node.stopped_at = self.clock.seconds
 
     def can_wake(self):
-        return True
+        return self.has_waker
 
     def sleep(self, desired, *, fencing_token):
         engine = self._engine_of(desired, fencing_token)
@@ -226,6 +229,7 @@ class SimulatedRegion(FakeRegion):
         if engine.sleep_of(0).phase is not SleepPhase.READY:
             return False
         engine.nodes[0].is_asleep = True
+        engine.has_slept_with_webhooks = desired.sleeps_with_webhooks
         return True
 
     def wake(self, desired, *, fencing_token):

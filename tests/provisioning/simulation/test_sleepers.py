@@ -94,8 +94,33 @@ def test_turning_sleep_off_wakes_it_for_good(world, judge):
     assert "running_time" in list_billed(world)
 
 
+@pytest.mark.parametrize("has_senders", [True, False])
+def test_it_wakes_when_its_owner_no_longer_accepts_lost_webhooks(world, has_senders):
+    start_sleeper(world)
+    world.region.wakes_slowly = True
+    world.engine.has_senders = has_senders
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, sleeps_with_webhooks=True)
+    let_sleep(world)
+
+    services.update_cluster(actor=world.actor, cluster_id=world.cluster_id, sleeps_with_webhooks=False)
+    world.run(600)
+
+    assert world.engine.wakes == 1
+    assert world.row.is_asleep is not has_senders
+    assert ("running_time" in list_billed(world)) is has_senders
+
+
+def test_it_is_billed_as_usual_once_its_region_has_no_waker(world, judge):
+    world.region.has_waker = False
+
+    world.run(600)
+
+    assert not world.row.is_asleep
+    assert "running_time" in list_billed(world)
+
+
 def test_the_preview_of_a_move_says_that_the_target_has_no_waker(world, judge):
-    world.regions["south"].can_wake = lambda: False
+    world.regions["south"].has_waker = False
     periodic.sync_region_records()
 
     preview = services.preview(move_cluster, actor=world.actor, cluster_id=world.cluster_id, region="south")

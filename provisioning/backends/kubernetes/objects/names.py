@@ -41,6 +41,8 @@ RESTORE_FROM = "flowplane.dev/restore-from"
 KEYS_DIGEST = "flowplane.dev/keys-digest"
 # Unix seconds on a StatefulSet, which count only while it has no replicas. The waker may start it only with the first.
 WAKE_AT = "flowplane.dev/wake-at"
+# Set on a StatefulSet if its last sleep began while the owner accepted that senders may give up during a wake.
+SLEPT_WITH_WEBHOOKS = "flowplane.dev/slept-with-webhooks"
 # The minute in which Flowplane last asked again for the refused pod of a wake.
 WAKE_RETRIED = "flowplane.dev/wake-retried"
 STOPPED_FOR_RESTART_AT = "flowplane.dev/stopped-for-restart-at"

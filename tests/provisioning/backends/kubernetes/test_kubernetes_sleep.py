@@ -6,7 +6,7 @@ from uuid import uuid4
 
 import pytest
 
-from provisioning.backends.kubernetes.objects.names import WAKE_AT
+from provisioning.backends.kubernetes.objects.names import SLEPT_WITH_WEBHOOKS, WAKE_AT
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.sleep import find_phase
@@ -129,3 +129,16 @@ def test_a_wake_that_a_platforms_quota_refuses_lacks_room(reason, changes, lacks
     observed = Observation(replace(single.DESIRED, **changes), objects, single.SETTINGS).report()
 
     assert observed.sleep.lacks_room == lacks_room
+
+
+@pytest.mark.parametrize(("annotations", "has_senders"), [({}, False), ({SLEPT_WITH_WEBHOOKS: "true"}, True)])
+def test_a_sleeper_may_have_senders_only_if_it_was_allowed_to_sleep_with_them(annotations, has_senders):
+    claim = {"metadata": {"name": "data-engine-0"}, "spec": {"resources": {"requests": {"storage": "1Gi"}}}}
+    stateful_set = single.workload(replicas=0)
+    stateful_set["metadata"]["annotations"] |= {WAKE_AT: str(2**32), **annotations}
+    objects = ObservedObjects(single.namespace(), Workload(stateful_set, claims=(claim,)), now=single.NOW)
+
+    observed = Observation(single.DESIRED, objects, single.SETTINGS).report()
+
+    assert observed.sleep.phase == "asleep"
+    assert observed.sleep.has_senders is has_senders
