@@ -44,7 +44,8 @@ def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> Reconci
     seconds = delays.adjust_to_sleep(delays.idle_seconds(inputs.row.region, observed), observed)
     if plan_sleep(inputs.desired, observed, is_needed=False) is SleepAction.SLEEP:
         # Flowplane's own work has kept it awake, and no watch reports the end of that.
-        seconds = min(seconds, delays.UNWATCHED_SECONDS)
+        # Maintenance can do so to all of a region's clusters, so they share its request budget.
+        seconds = min(seconds, delays.resync_seconds(inputs.row.region.cluster_count, observed, is_watched=False))
     seconds *= random.uniform(0.8, 1.2)  # noqa: S311 - jitter, not security
     if not inputs.is_in_undo_window:
         return ReconcileResult(observed, None, due_in_seconds=seconds)

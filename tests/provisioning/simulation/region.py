@@ -44,6 +44,7 @@ class SimulatedRegion(FakeRegion):
     refuses_expansions: bool = False
     has_waker: bool = True
     wakes_slowly: bool = False
+    observe_requests: int = 0
     observations: int = 0
 
     def advance(self):
@@ -94,6 +95,7 @@ class SimulatedRegion(FakeRegion):
             waits_for=summary.choose_message(desired.size, ((it, reports[it].status.message) for it in reports)),
             endpoint=Endpoint(f"{desired.host_name}:26500"),
             age_seconds=0.1,
+            observe_requests=self.observe_requests,
             restarts=max((node.starts for node in engine.nodes.values()), default=0),
             last_exit=summary.choose_message(desired.size, ((it.node_id, it.cause) for it in exits)),
             exits=exits,

@@ -300,3 +300,15 @@ def test_an_unused_cluster_sleeps_soon_after_the_operation_that_kept_it_awake(wo
     world.run(30)
 
     assert world.row.is_asleep
+
+
+def test_a_cluster_that_maintenance_keeps_awake_stays_within_its_regions_request_budget(world):
+    start_sleeper(world)
+    world.region.observe_requests = 10
+    Region.objects.filter(pk="north").update(cluster_count=1000, maintenance_since=database_now())
+    let_sleep(world)
+    before = world.region.observations
+
+    world.run(600)
+
+    assert world.region.observations - before <= 1
