@@ -33,6 +33,8 @@ class EngineClock:
     If the system clock stays behind, the earlier time was wrong, and this clock moves backwards too.
     """
 
+    is_real = True
+
     def __init__(self, read_source: Callable[[], int | None] | None = None) -> None:
         """`read_source` takes the place of the system clock. It returns None while it does not know the time."""
         self._read_source = read_source or read_wall_ms

@@ -8,6 +8,8 @@ from flowplane_engine.support.clock import EngineClock
 class MovableClock(EngineClock):
     """Runs at an offset from the real time, or stands still while it is pinned."""
 
+    is_real = False
+
     def __init__(self) -> None:
         super().__init__()
         self.is_pinned = False

@@ -7,6 +7,9 @@ from itertools import count
 import pytest
 from flowplane_engine.core.partitioning import partition_of_message
 from flowplane_engine.node.gateway import partition_handlers
+from flowplane_engine.node.gateway.protocol import gateway
+from tests.core.waits.races import DEADLINE, model, race
+from tests.languages.bpmn import build as b
 from tests.simulation import faults
 from tests.simulation.cases import LONG_TTL, REFUSALS, Command, deploy, make_start
 from tests.simulation.cluster import simulate
@@ -74,3 +77,22 @@ def test_a_job_result_does_not_overtake_a_timer_that_waits(kind, seconds, rest):
         return await read_paths(cluster)
 
     assert simulate(scenario, cells=3) == [[f"{CASE}/0", "start", "work", *rest]]
+
+
+@pytest.mark.parametrize("fault", [faults.kill, faults.freeze])
+def test_a_single_node_makes_up_for_its_outage(fault):
+    async def scenario(cluster):
+        cell = cluster.cells[1]
+        file = model(b.catch("pause", DEADLINE), b.catch("rest", DEADLINE), *race("one", b.message("paid", "=id")))
+        resources = [gateway.Resource(name="model.bpmn", content=file)]
+        await cell.call("DeployResource", gateway.DeployResourceRequest(resources=resources))
+        await start(cluster, 1, "process", 0)
+        await send(cell, "paid")
+        for _ in fault(cluster, cell):
+            await asyncio.sleep(2 * LONG_TTL)
+        await asyncio.sleep(30)
+        return await read_paths(cluster)
+
+    (path,) = simulate(scenario, cells=1)
+
+    assert "one-in-time" in path

@@ -30,7 +30,7 @@ def take_flow(tokens: Tokens, parent: ElementInstance, flow: SequenceFlow) -> No
     if len(join.arrived_flows) == target.incoming:
         tokens.steps.append((join, Step.FINISH))
         return
-    if tokens.state.outboxes:
+    if tokens.state.outboxes or tokens.moments.may_lag(join):
         tokens.moments.end_branch(join)
     if target.upstream:
         tokens.steps.append((join, Step.CONTINUE))

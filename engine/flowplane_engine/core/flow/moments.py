@@ -8,7 +8,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.flow.race_facts import find_race_facts, leads_to_itself
-from flowplane_engine.core.records.events import BranchEnded, Delay, JobCreated, Moment, TimerRepeated, WorkDelayed
+from flowplane_engine.core.records.events import (
+    BranchEnded,
+    Delay,
+    FormatRaised,
+    JobCreated,
+    Moment,
+    TimerRepeated,
+    WorkDelayed,
+)
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import Timer
 from flowplane_engine.languages.bpmn.graph import Element, TimerKind
@@ -29,9 +37,11 @@ _MAX_MISSED_ROUNDS: Final = 1000
 class Moments(dict[int, Moment]):
     """The moments of the present steps, by the keys of their trees. Any other tree moves at the present time."""
 
-    def __init__(self, state: State, emit: Callable[[Event], None]) -> None:
+    def __init__(self, state: State, emit: Callable[[Event], None], can_catch_up: Callable[[], bool]) -> None:
+        """`can_catch_up` says whether a single partition makes up for its outages."""
         self._state = state
         self._emit = emit
+        self._can_catch_up = can_catch_up
         # The waits that begin in the past, each with the delay of its tree's timers.
         self._backdated: list[tuple[Wait, int]] = []
 
@@ -47,8 +57,27 @@ class Moments(dict[int, Moment]):
         return self._state.now - time >= PUNCTUAL_MS
 
     def catches_up(self, instance: ElementInstance, time: int) -> bool:
-        """Return whether an instance makes up for a delay. On a single partition, it only does so for a suspension."""
-        return bool(self._state.outboxes) or time <= instance.root.resumed_at
+        """Return whether an instance makes up for a delay. A single partition does not make up for a pause."""
+        root = instance.root
+        return bool(self._state.outboxes) or time <= root.resumed_at or self.is_in_outage(time, root.key)
+
+    def is_in_outage(self, time: int, root_key: int = 0) -> bool:
+        """Return whether an outage of a single partition has delayed what should have happened at this time."""
+        state = self._state
+        if state.outboxes or not self.is_late(time):
+            return False
+        return time > state.untimed_changes.find_last(root_key) and self._can_catch_up()
+
+    def may_lag(self, instance: ElementInstance) -> bool:
+        """Return whether an outage of a single partition may still delay a branch of an instance's tree."""
+        if self and self.is_in_outage(self.find_time(instance), instance.root.key):
+            return True
+        return self._state.due.has_before(self._state.now - PUNCTUAL_MS) and self._can_catch_up()
+
+    def _raise_format(self) -> None:
+        """A single partition does this only when it must, because the restart for an upgrade is an outage too."""
+        if self._state.format < OUTAGES_FORMAT and not self._state.outboxes and self._can_catch_up():
+            self._emit(FormatRaised(OUTAGES_FORMAT))
 
     def find_timer_start(self, owner: ElementInstance) -> int:
         """Return from when an instance's new timers count."""
@@ -63,6 +92,8 @@ class Moments(dict[int, Moment]):
         moment = self.get(wait.owner.root.key)
         if moment is None or not self.is_late(moment.time):
             return
+        if isinstance(wait, Timer) and self.is_in_outage(moment.time, wait.owner.root.key):
+            self._raise_format()
         self._backdated.append((wait, self._state.now - self.find_timer_start(wait.owner)))
         if moment.worked_since and not isinstance(wait, Timer):
             # A reply that is buffered already arrives before `end`.
@@ -97,6 +128,8 @@ class Moments(dict[int, Moment]):
     def _note_delay(self, owner: ElementInstance) -> None:
         state = self._state
         moment = self.get(owner.root.key)
+        if moment is not None and self.is_in_outage(moment.time, owner.root.key):
+            self._raise_format()
         if moment is None or state.format < OUTAGES_FORMAT:
             return
         delay = Delay(moment.time, state.now, moment.worked_since or state.now)
@@ -124,10 +157,13 @@ class Moments(dict[int, Moment]):
 
     def end_branch(self, instance: ElementInstance) -> None:
         """Note that a join or scope has got one of its tokens. A late one must not backdate its end."""
-        if self._state.format >= OUTAGES_FORMAT and find_race_facts(instance.root.element.process).listens:
-            time = self.find_time(instance)
-            if time > instance.branch_ended_at:
-                self._emit(BranchEnded(instance.key, time))
+        if not find_race_facts(instance.root.element.process).listens:
+            return
+        time = self.find_time(instance)
+        if not self.is_late(time):
+            self._raise_format()
+        if self._state.format >= OUTAGES_FORMAT and time > instance.branch_ended_at:
+            self._emit(BranchEnded(instance.key, time))
 
     def join_branches(self, instance: ElementInstance) -> None:
         """Let a join or scope end no earlier than its last branch."""

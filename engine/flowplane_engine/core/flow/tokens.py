@@ -116,7 +116,7 @@ class Tokens:
         self.ended_waits: deque[int] = deque()
         # The subscription that is getting its only message, and which that message's partition has thus dropped.
         self.served_key = 0
-        self.moments = Moments(state, self.emit)
+        self.moments = Moments(state, self.emit, self._can_catch_up)
         # The instances that a runtime instruction terminates before the next step.
         self.ending: list[ElementInstance] = []
         # The commands on user tasks that wait for listeners, by the keys of their element instances.
@@ -252,6 +252,9 @@ class Tokens:
         """Return whether the data has a format already, or all nodes read it."""
         return self.state.format >= needed or self.host.find_common_format() >= needed
 
+    def _can_catch_up(self) -> bool:
+        return self.host.has_real_clock and self.can_use_format(OUTAGES_FORMAT)
+
     # Instances ------------------------------------------------------------------------------------------------------
 
     def choose_traceparent(self, variables: bytes, header: str) -> str:
@@ -320,7 +323,7 @@ class Tokens:
     def leave(self, instance: ElementInstance, how: Exit, *, ends_scope: bool = False) -> None:
         """End an instance that has no children. `ends_scope` means that its siblings end too."""
         parent = instance.parent
-        if self.state.outboxes or self.state.holds:
+        if self.state.outboxes or self.state.holds or self.moments.may_lag(instance):
             for wait in instance.waits:
                 self._unsubscribe(wait)
             if instance.rare_fields:

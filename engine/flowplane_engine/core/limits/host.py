@@ -16,6 +16,10 @@ if TYPE_CHECKING:
 class Host(Protocol):
     """The node of a partition's leader. Only the leader's decisions depend on its answers, so nodes need not agree."""
 
+    @property
+    def has_real_clock(self) -> bool:
+        """Whether an overdue timer shows an outage. A test makes timers overdue by moving the clock."""
+
     def list_states(self, without: int = 0) -> Sequence[State]:
         """Return this node's replicas of its cell's partitions, except the partition `without`."""
 
@@ -29,6 +33,7 @@ class StaticHost:
 
     other_states: Sequence[State] = ()
     common_format: int = LATEST_FORMAT
+    has_real_clock: bool = False
 
     def list_states(self, without: int = 0) -> Sequence[State]:
         """Return the other partitions' states, which never include that of the engine which asks."""

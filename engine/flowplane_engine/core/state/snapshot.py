@@ -109,6 +109,7 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
         make_room(_ROW_BYTES)
     # Loading the controls and incidents has paused nothing.
     state.untimed_change_at = 0
+    state.untimed_changes.clear()
     return state
 
 

@@ -39,6 +39,7 @@ from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, OUTAGES_FOR
 from flowplane_engine.core.state.import_appliers import find_import_appliers
 from flowplane_engine.core.state.order_appliers import OrderAppliers, shift_order
 from flowplane_engine.core.state.start_key_table import StartKeyTable
+from flowplane_engine.core.state.untimed_changes import UntimedChanges
 from flowplane_engine.core.tables.catalogue import VersionCatalogue
 from flowplane_engine.core.tables.change_log import add_change
 from flowplane_engine.core.tables.cluster_variables import ClusterVariables
@@ -163,6 +164,7 @@ class State:
         # When a tree was last stopped or continued, or a pause has begun or ended whose times `Controls.pauses` lacks.
         # No snapshot has this.
         self.untimed_change_at = 0
+        self.untimed_changes = UntimedChanges()
         # The erased trees that older data has brought back (`core.commands.erased_trees`).
         self.erased_roots: set[int] = set()
         self.import_ledger = ImportLedger()
@@ -435,6 +437,7 @@ class State:
         self.due.bring_forward(event.milliseconds)
         shift_order(self, event.milliseconds)
         self.untimed_change_at -= event.milliseconds
+        self.untimed_changes.set_clock_back(event.milliseconds)
         pauses = tuple(pause.shift(event.milliseconds) for pause in self.controls.pauses)
         self.controls = replace(self.controls, pauses=pauses)
         self.job_shares.set_clock_back(event.milliseconds)
@@ -561,7 +564,7 @@ class State:
         instance.child_index = None
         instance.open_joins = None
         if self.paused:
-            self._update_holds([instance] if instance.top else instance.walk())
+            self._update_holds([instance] if instance.top else instance.walk(), instance.root.key)
 
     # Waits ------------------------------------------------------------------------------------------------------------
 
@@ -574,7 +577,7 @@ class State:
         (owner.top or owner).tree_size += wait.size
         if type(wait) is Incident and wait.stops_tree:
             self.stopped.add(wait.wait_key)
-            self._update_holds(wait.owner.walk())
+            self._update_holds(wait.owner.walk(), wait.wait_key)
 
     def _end_wait(self, event: e.WaitEnded | e.JobCancelled | e.JobDenied) -> None:
         wait = self.waits.pop(event.key)
@@ -603,7 +606,7 @@ class State:
             case Incident(stops_tree=True):
                 self.stopped.discard(wait.wait_key)
                 self.erased_roots.discard(wait.wait_key)
-                self._update_holds(wait.owner.walk())
+                self._update_holds(wait.owner.walk(), wait.wait_key)
             case MessageSubscription():
                 self.message_subscriptions.remove((wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
@@ -918,9 +921,10 @@ class State:
         )
         self._update_holds(affected, is_timed=bool(event.controls.pauses))
 
-    def _update_holds(self, instances: Iterable[ElementInstance], *, is_timed: bool = False) -> None:
+    def _update_holds(self, instances: Iterable[ElementInstance], root_key: int = 0, *, is_timed: bool = False) -> None:
         if not is_timed:
             self.untimed_change_at = self.now
+            self.untimed_changes.note(root_key, self.now)
         for instance in instances:
             is_held = self.is_held(instance)
             for wait in instance.waits:

@@ -327,7 +327,8 @@ class EventCatcher:
         starts = sum(map(_is_start, receivers)) + remote_starts
         signal = self._tokens.chains.throw(instance, name, variables, starts)
         moments = self._tokens.moments
-        if not (self._state.outboxes and moments.is_late(moments.find_time(instance))):
+        time = moments.find_time(instance)
+        if not ((self._state.outboxes and moments.is_late(time)) or moments.is_in_outage(time, instance.root.key)):
             # Otherwise the small delays in a long chain of signals would add up, and look like an outage.
             moments.pop(instance.root.key, None)
         signal.sent_at = moments.find_time(instance)

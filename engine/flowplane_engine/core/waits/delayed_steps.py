@@ -95,8 +95,8 @@ class DelayedSteps:
             return hold.step.results
         # The outage may have begun only after the step was postponed.
         time = find_firing_time(state, wait)
-        is_delayed = moments.catches_up(root, time) and moments.is_late(time) and time > state.untimed_change_at
-        if is_delayed and find_race_facts(root.element.process).listens:
+        is_delayed = moments.is_late(time) and time > state.untimed_changes.find_last(root.key)
+        if is_delayed and moments.catches_up(root, time) and find_race_facts(root.element.process).listens:
             moments[root.key] = Moment(time)
         return None
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.events import SignalKept
-from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.waits import suspension_marks as marks
 from flowplane_engine.core.waits.backlogs import is_stopped
 
@@ -80,7 +80,7 @@ class Retention:
         if message.key in self._spared:
             return True
         has_other_cells = self._tokens.cells.has_other_cells
-        if message.expires_at < self._settled_at or not (has_other_cells or self._may_be_late()):
+        if message.expires_at < self._settled_at or not (has_other_cells or self._may_be_late(message.expires_at)):
             return False
         # This cell may lack the newest definitions. A start event may be locked by an instance that is late.
         if not message.received_by and (has_other_cells or state.message_starts.get(message.name)):
@@ -96,15 +96,20 @@ class Retention:
     def keep_signal(self, signal: requests.DeliverSignal) -> None:
         """Keep a signal if an instance that is late could wait for it."""
         state = self._state
-        if self._may_be_late() and state.processes.may_wait_for_signal(signal.name):
+        if self._may_be_late(state.now) and state.processes.may_wait_for_signal(signal.name):
+            require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._plan_round()
             self._tokens.written_bytes += len(signal.variables)
             self._tokens.emit(SignalKept(signal))
             while state.kept_signals.size > _MAX_SIGNAL_BYTES // state.partitions:
                 marks.drop_signals(self._tokens, 1)
 
-    def _may_be_late(self) -> bool:
+    def _may_be_late(self, time: int) -> bool:
         state = self._state
+        # A single partition works off its overdue timers in the order of their times.
+        first = None if state.outboxes else state.due.first
+        if first and first < time and self._tokens.moments.is_in_outage(first):
+            return True
         if state.format < OUTAGES_FORMAT:
             return False
         return bool(state.outboxes or state.holds or state.suspended or state.pages.count("suspended"))

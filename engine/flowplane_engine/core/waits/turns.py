@@ -115,9 +115,10 @@ class Turns:
         if root.key in state.processes or not (is_behind or find_race_facts(root.element.process).listens):
             return True
         turn = self._find_timer_turn(timer)
-        if (state.outboxes or state.holds or is_behind) and self._hold_timer(timer, turn):
+        may_wait = state.outboxes or state.holds or is_behind or self._tokens.moments.is_in_outage(timer.due, root.key)
+        if may_wait and self._hold_timer(timer, turn):
             return False
-        backdates_timers = turn[0] > state.untimed_change_at and not self._is_released(timer)
+        backdates_timers = turn[0] > state.untimed_changes.find_last(root.key) and not self._is_released(timer)
         moment = Moment(turn[0], is_of_timer=True, backdates_timers=backdates_timers)
         if turn[0] < timer.due:
             moment.worked_since = self._find_worked_since(timer.owner)

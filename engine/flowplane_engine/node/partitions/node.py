@@ -133,6 +133,11 @@ class Node(ABC):
             replica.partition.jobs.own.holds_jobs = self.backpressure.holds_jobs
             replica.partition.time_sharing = time_sharing
 
+    @property
+    def has_real_clock(self) -> bool:
+        """Whether the time only passes by itself."""
+        return self.clock.is_real
+
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""
         return [replica.state for replica in self.replicas.values() if replica.id != without]

@@ -9,10 +9,10 @@ from flowplane_engine.core.engine import CommandRejected, DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.events import LoansSettled
-from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tables.instances import Incident, Job
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import key_at
-from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, limit, model, race
+from tests.core.waits.races import DEADLINE, GO, HOME, KEY, MODELS, PAY, A, B, Outages, handler, limit, model, race
 from tests.languages.bpmn import build as b
 from tests.seeds import seeds
 
@@ -708,3 +708,39 @@ def test_a_held_timer_that_is_paused_keeps_no_expired_messages():
 
     assert not cluster.leaders[AWAY].state.holds
     assert len(cluster.leaders[HOME].state.messages) == 0
+
+
+_LARGE = {"text": "x" * 2**20}
+
+
+def test_the_stop_of_another_instance_does_not_end_catching_up():
+    *steps, timeout = b.catch("rest", DEADLINE), *race("one", A)
+    cluster, _ = begin(model(b.receive_task("pay", B), [b.boundary("t", "pay", DEADLINE), *steps], timeout))
+    cluster.do(1, "set_limits", {"instance_megabytes": 1})
+    cluster.run()
+    cluster.cut_off = {HOME}
+    cluster.run(45)
+    cluster.publish("A", KEY, ttl=5)
+    cluster.run(60)
+    cluster.start(AWAY, {"id": "large", **_LARGE})
+    assert cluster.leaders[AWAY].state.stopped
+
+    cluster.recover()
+    cluster.run(60)
+
+    assert "one-in-time" in cluster.path
+
+
+def test_a_stopped_instance_does_not_make_up_for_its_stop():
+    cluster, key = begin(model(b.catch("pause", DEADLINE), *race("one", A), handler(B, interrupting=False)))
+    cluster.do(1, "set_limits", {"instance_megabytes": 1})
+    cluster.run()
+    cluster.publish("B", KEY, _LARGE)
+    cluster.run(100)
+    (incident,) = (it for it in cluster.leaders[AWAY].state.instances[key].waits if isinstance(it, Incident))
+
+    cluster.do(AWAY, "resolve_incident", incident.key)
+    cluster.run(20)
+
+    assert "pause" in cluster.path
+    assert "one-late" not in cluster.path

@@ -1,0 +1,111 @@
+"""After an outage, an instance on a single partition takes the same path as without it."""
+
+import pytest
+from flowplane_engine.core.limits.host import StaticHost
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from tests.core.waits.races import GO, KEY, A, Outages, limit, model, race
+from tests.languages.bpmn import build as b
+
+PAUSE = b.catch("pause", b.timer("PT10S"))
+REST = b.catch("rest", b.timer("PT10S"))
+WORK = b.service_task("work")
+TWO_TIMERS = model(PAUSE, REST, *race("one", A))
+
+
+def begin(file, **host):
+    cluster = Outages(file, partitions=1)
+    cluster.leaders[1].take_over(MemoryLimits(), StaticHost(**{"has_real_clock": True} | host))
+    cluster.start(1, {"id": KEY})
+    return cluster
+
+
+def stand_still(cluster):
+    cluster.now += 100_000
+
+
+def complete(cluster):
+    cluster.do(1, "complete_job", *cluster.leaders[1].state.ready_jobs["work"])
+
+
+@pytest.mark.parametrize("between", [(), (b.throw("tell", GO),)], ids=["timers", "a thrown signal"])
+def test_a_message_wins_that_would_have_been_taken_before_its_expiry(between):
+    cluster = begin(model(PAUSE, *between, REST, *race("one", A)))
+    cluster.publish("A", KEY, ttl=60)
+    stand_still(cluster)
+
+    cluster.run(60)
+
+    assert "one-in-time" in cluster.path
+
+
+@pytest.mark.parametrize("event", [A, GO], ids=["message", "signal"])
+def test_an_event_wins_that_comes_before_the_overdue_timers_have_fired(event):
+    cluster = begin(model(PAUSE, b.catch("rest", b.timer("PT85S")), *race("one", event)))
+    stand_still(cluster)
+
+    cluster.publish("A", KEY)
+    cluster.do(1, "broadcast_signal", "go")
+    cluster.run(60)
+
+    assert "one-in-time" in cluster.path
+
+
+def test_a_late_job_gets_the_time_that_was_left():
+    work = b.subprocess("all", b.start("begin"), REST, WORK)
+    cluster = begin(model(PAUSE, *limit(work), b.catch("a", A)))
+    stand_still(cluster)
+    cluster.run(10)
+
+    complete(cluster)
+
+    assert cluster.path[-2:] == ["work", "all"]
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (b.parallel("fork"), PAUSE, b.parallel("join"), ["fork", WORK, "join"]),
+        (b.subprocess("both", b.start("begin"), b.parallel("fork"), PAUSE, ["fork", WORK]),),
+    ],
+    ids=["a join", "a scope"],
+)
+def test_a_deadline_begins_with_a_result_that_comes_before_an_overdue_timer_has_fired(steps):
+    cluster = begin(model(*steps, *race("one", A)))
+    stand_still(cluster)
+
+    complete(cluster)
+    cluster.run(20)
+
+    assert "one-late" not in cluster.path
+
+
+@pytest.mark.parametrize("host", [{"has_real_clock": False}, {"common_format": 6}], ids=["moved clock", "upgrade"])
+def test_a_host_that_cannot_catch_up_counts_the_next_timer_from_the_present(host):
+    cluster = begin(TWO_TIMERS, **host)
+    stand_still(cluster)
+
+    cluster.run(9)
+
+    assert cluster.path == ["start", "pause"]
+
+
+def test_a_pause_is_no_outage():
+    cluster = begin(TWO_TIMERS)
+    cluster.do(1, "pause_process", "process")
+    cluster.run(100)
+
+    cluster.leaders[1].set_time(cluster.now)
+    cluster.leaders[1].pause_process("process", is_paused=False)
+    cluster.run(9)
+
+    assert cluster.path == ["start", "pause"]
+
+
+def test_an_overdue_timer_alone_keeps_the_data_format():
+    cluster = begin(model(b.parallel("fork"), PAUSE, b.parallel("join"), ["fork", b.catch("a", A), "join"]))
+    stand_still(cluster)
+
+    cluster.run()
+
+    assert cluster.leaders[1].state.format < OUTAGES_FORMAT
