@@ -11,6 +11,7 @@ _WORDS = {
     "sha256": "SHA-256",
     **{it: it.upper() for it in ("aws", "id", "sasl", "tls", "ttl")},
 }
+_FIELDS = {"is_setting": "Is a setting, and not masked"}
 _VALUES = {"true": "yes", "false": "no", "null": "not set"}
 
 
@@ -29,5 +30,7 @@ def _name_field(path: str) -> str:
     # A deployment's fields are words already, and end with a model's id.
     if " " in path:
         return path
+    if path in _FIELDS:
+        return _FIELDS[path]
     text = " ".join(_WORDS.get(word, word) for part in path.split(".") for word in part.removeprefix("is_").split("_"))
     return text[:1].upper() + text[1:]

@@ -19,7 +19,11 @@ _OriginId: TypeAlias = Annotated[str, msgspec.Meta(pattern="^[a-z0-9_-]{0,64}$")
 BaseDigest: TypeAlias = Annotated[
     str,
     msgspec.Meta(pattern="^([0-9a-f]{64})?$"),
-    about("Of the deployed file from which this one was made. A dry run warns of later versions.", since="1.9.0"),
+    about(
+        "Of the deployed file from which this one was made. A dry run warns of later versions, and a deployment "
+        "without a `preview_id` gets 409 for them.",
+        since="1.9.0",
+    ),
 ]
 
 

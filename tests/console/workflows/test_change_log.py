@@ -225,6 +225,17 @@ def test_the_list_has_words_for_settings_and_leaves_a_variables_json_alone(call,
     assert "Value to true" in shown
 
 
+def test_an_undo_says_that_it_takes_only_a_part_of_a_later_change_back(call, view, browser, bob):
+    call("set_job_limit", body={"type": "partly", "jobs_per_second": 5})
+    call("set_job_limit", body={"type": "partly", "jobs_per_second": 3})
+    url = f"{view}/changes/{find_latest(call)['id']}/undo"
+    call("set_job_limit", body={"type": "partly", "jobs_per_second": 9, "concurrent_jobs": 2})
+
+    shown = text_of(browser(bob), url)
+
+    assert "What those changes did to other fields stays." in shown
+
+
 def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, browser, bob):
     session = browser(bob)
     first = view_engine.deploy("returned")

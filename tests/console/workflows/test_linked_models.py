@@ -1,6 +1,7 @@
 """A process is deployed with the drafts that it calls, and to another cluster with the versions that it calls."""
 
 import ast
+import hashlib
 import json
 from base64 import b64encode
 
@@ -90,6 +91,41 @@ def test_the_draft_of_a_deployed_model_is_offered_only_if_it_differs(api, browse
     kept = {it: shown["files"][0][it] for it in ("name", "content_base64")}
     assert session.post(f"{view}/deploy", kept | {"add_draft": draft_id}).context["new_count"] == 2
     assert session.post(f"{view}/deploy", kept | {"add_draft": "gone"}).status_code == 404
+
+
+def describe_edit(process_id, base_revision):
+    """Return the body of a pipeline's deployment, which names the revision that its file was made from."""
+    base = hashlib.sha256(leaf(process_id, base_revision).encode()).hexdigest()
+    return {"files": [{"name": "own.bpmn", "content_base64": encode(leaf(process_id, "edit")), "base_sha256": base}]}
+
+
+def test_a_pipeline_deploys_a_file_whose_base_is_the_latest_version(api, bob, view):
+    deploy(api(bob), view, leaf("current"))
+
+    response = api(bob).post(f"/api/v1{view}/deployments", describe_edit("current", 1), format="json")
+
+    assert response.json()["items"][0]["version"] == 2
+
+
+def test_a_pipeline_undoes_no_fix_without_a_preview(api, bob, view):
+    deploy(api(bob), view, leaf("fixed"))
+    deploy(api(bob), view, leaf("fixed", "fix"))
+
+    response = api(bob).post(f"/api/v1{view}/deployments", describe_edit("fixed", 1), format="json")
+
+    assert response.status_code == 409
+    assert "undoes the later work of version 2" in response.json()["detail"]
+
+
+def test_a_pipeline_may_undo_a_fix_after_a_preview(api, bob, view):
+    deploy(api(bob), view, leaf("overruled"))
+    deploy(api(bob), view, leaf("overruled", "fix"))
+    body = describe_edit("overruled", 1)
+    preview = api(bob).post(f"/api/v1{view}/deployments?dry_run=true", body, format="json").json()
+
+    response = api(bob).post(f"/api/v1{view}/deployments", body | {"preview_id": preview["preview_id"]}, format="json")
+
+    assert response.json()["items"][0]["version"] == 3
 
 
 def test_a_draft_warns_of_versions_that_have_not_come_from_it(api, browser, bob, view):

@@ -10,6 +10,7 @@ from typing import Final, cast
 from flowplane_engine.core.records.changes import FileOrigin
 from flowplane_engine.core.tables.change_log import find_change
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
+from flowplane_engine.languages.bpmn.warnings import WarningCode
 from flowplane_engine.node.gateway.catching_up import catch_up
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.gateway.protocol import gateway
@@ -68,7 +69,13 @@ async def deploy_models(
         raise Refused("`separately` needs a dry run. Nothing was deployed.")
     if body.problems_only:
         raise Refused("`problems_only` needs a dry run. Nothing was deployed.")
-    call = PreviewedDeployment(list(files.items()), body.preview_id, choice, body.note.strip(), _read_origins(body))
+    preview_id = body.preview_id
+    if not preview_id and any(file.base_sha256 for file in body.files):
+        # The preview's id makes the deployment fail if another one comes between the two.
+        preview = await _preview(request, files, choice, body)
+        _refuse_later_work(preview, body)
+        preview_id = preview["preview_id"]
+    call = PreviewedDeployment(list(files.items()), preview_id, choice, body.note.strip(), _read_origins(body))
     try:
         deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
     except Refused as error:
@@ -160,6 +167,16 @@ async def delete_resource(request: GatewayRequest) -> schemas.DeletedResource:
 def _check_may_read(request: GatewayRequest, kind: str, content: bytes) -> None:
     if kind == "process" and _CONNECTOR in content.replace(b"\0", b""):
         request.require(Scope.WRITE)
+
+
+def _refuse_later_work(preview: schemas.DeploymentPreview, body: schemas.NewDeployment) -> None:
+    """Refuse a file with a base that would undo later work. Without a dry run, nobody has seen that warning."""
+    names_with_base = {file.name for file in body.files if file.base_sha256}
+    for file in preview["files"]:
+        for warning in file["warnings"]:
+            if file["name"] in names_with_base and warning["code"] == WarningCode.UNDOES_LATER_WORK:
+                advice = "Nothing was deployed. To deploy it anyway, send the `preview_id` of a dry run."
+                raise Refused(f"{file['name']}: {warning['message']} {advice}", HTTPStatus.CONFLICT, "INVALID_STATE")
 
 
 def _read_origins(body: schemas.NewDeployment) -> dict[str, FileOrigin]:

@@ -82,6 +82,8 @@ def plan_undo(change: Change, current: Current, later: list[Change]) -> UndoPlan
     warnings = []
     if undone:
         warnings.append(f"This also undoes {count_of(len(undone), 'later change')}.")
+    if wanted is not None and any(_list_changed(it.before, it.after) - names for it in undone):
+        warnings.append("Only the fields in this preview go back. What those changes did to other fields stays.")
     if change.sets_secret and wanted is not None:
         warnings.append("Secrets and URLs stay as they are, because the change log does not keep them.")
     if change.before and not all(it.previous_key for it in change.versions):
