@@ -17,13 +17,14 @@ from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
 from provisioning.domain.enums import BackupState, OperationState
 from provisioning.domain.operator_notes import without_notes
+from provisioning.domain.sizing import GROWTH_ACTOR
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
 from provisioning.selectors.alerts import list_subscriptions_with_work
 from provisioning.selectors.maintenance import list_announced
 from provisioning.selectors.sanctions import query_unused
 from provisioning.selectors.service_notices import current_notices
-from tenants.actor import Actor
+from tenants.actor import Actor, PrincipalKind
 from tenants.joint_reads import read_together
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials
@@ -57,10 +58,16 @@ def _operations(actor: Actor) -> Iterator[Notification]:
     for operation in notices.notable_operations(actor, SHOWN_FOR):
         if operation.state == OperationState.FAILED:
             yield _describe_operation(operation, "has failed", "stops")
+        elif operation.state == OperationState.SUCCEEDED and _is_growth(operation):
+            yield _describe_operation(operation, "is complete. The cluster has grown by itself", "done")
         elif operation.state == OperationState.SUCCEEDED:
             yield _describe_operation(operation, "is complete", "done")
         elif operation.verdict is Verdict.NEEDS_YOU:
             yield _describe_operation(operation, "needs your action", "waits")
+
+
+def _is_growth(operation: OperationDetail) -> bool:
+    return operation.actor_kind == PrincipalKind.SYSTEM and operation.actor_label == GROWTH_ACTOR
 
 
 def _describe_operation(operation: OperationDetail, outcome: str, mark: str) -> Notification:

@@ -139,4 +139,4 @@ def test_everybody_hears_of_an_automatic_growth(browser, bob, healthy):
 
     Operation.objects.update(kind="expand_disk", changes={"disk_mib": [1024, 2048]}, finished_at=Now(), **by_itself)
 
-    assert titles(browser(bob)) == ["orders: “Expand disk” is complete"]
+    assert titles(browser(bob)) == ["orders: “Expand disk” is complete. The cluster has grown by itself"]

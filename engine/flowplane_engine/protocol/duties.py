@@ -11,8 +11,8 @@ import msgspec
 class Obstacle(StrEnum):
     """Why a node does not doze or sleep now, as its team reads it."""
 
-    WORK = "It has had work in the last minutes."
-    START = "It has started, or was allowed to sleep, in the last minutes."
+    WORK = "It has had work recently, and sleeps only after a while without any."
+    START = "It was recently started, woken or allowed to sleep, and first waits for work."
     QUESTION = (
         "Its history runs for about a minute, to answer a list, a scrape or a backup. That does not count as use."
     )

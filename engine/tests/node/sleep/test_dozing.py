@@ -8,6 +8,7 @@ from contextlib import closing
 
 import httpx
 import pytest
+from flowplane_engine.protocol.duties import Obstacle
 from tests.languages.bpmn.build import catch, end, process, service_task, start, timer, user_task
 from tests.node.backup.conftest import prefix, store  # noqa: F401
 from tests.node.backup.store import with_limit
@@ -188,7 +189,7 @@ def test_a_lists_question_is_not_given_as_work(node):
         while not asking.done():
             reasons.add(node.watch("sleep")["reason"])
 
-    assert "It has had work in the last minutes." not in reasons
+    assert Obstacle.WORK not in reasons
     node.put_to_sleep()
 
 
