@@ -287,6 +287,7 @@ class Dozer:
         self._look_for_work()
         self._look_for_clients()
         self._begin_due_check()
+        self._extend_check()
         if self._find_own_obstacle():
             self._node.idling.end()
         elif self.is_dozing:
@@ -312,6 +313,11 @@ class Dozer:
             self._awake_until = max(self._awake_until, record.checked_at + schedule.CHECK_MINUTES * self.minute)
             self._obstacle = Obstacle.CHECK
             self._node.idling.end()
+
+    def _extend_check(self) -> None:
+        """A check counts from when the view is current. Otherwise a slow start would leave no time for its alerts."""
+        if self._obstacle is Obstacle.CHECK and self.parts.keeper.state not in ("off", "idle", "current"):
+            self._hold(schedule.CHECK_MINUTES)
 
     def _find_own_obstacle(self) -> Obstacle | None:
         node = self._node

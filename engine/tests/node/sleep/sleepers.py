@@ -34,6 +34,9 @@ class SleepyNode(NodeProcess):
     def list_children(self):
         return psutil.Process(self.process.pid).children()
 
+    def find_view(self):
+        return next((child for child in self.list_children() if "flowplane_engine.view" in child.cmdline()), None)
+
     def wait_for_doze(self):
         self.wait_until(lambda: self.status()["sleep"] in ("dozing", "ready") and not self.list_children())
 

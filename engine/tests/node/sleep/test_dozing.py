@@ -107,6 +107,25 @@ def test_a_task_that_becomes_overdue_during_a_doze_opens_its_alert(tmp_path):
         node.wait_for_doze()
 
 
+def test_a_view_that_starts_slowly_still_opens_the_alert(tmp_path):
+    task = user_task("approve", native=True, schedule={"dueDate": '=now() + duration("PT25S")'})
+    with SleepyNode(tmp_path, "--view", "yes", "--alert-delay", "1") as node:
+        with node.client() as client:
+            client.deploy(process(start(), task, end()))
+            client.start()
+        node.allow_dozing(10)
+        node.wait_for_doze()
+        node.wait_until(node.find_view)
+        view = node.find_view()
+
+        view.suspend()
+        # A check begins 4 s before its deadline, and ends 8 s after it.
+        time.sleep(13)
+        view.resume()
+
+        node.wait_until(lambda: node.status()["attention"])
+
+
 def test_a_node_dozes_only_while_it_is_allowed_to(node):
     assert node.status()["sleep"] == "off"
     assert node.ask_to_sleep() is None
