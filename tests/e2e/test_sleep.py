@@ -10,6 +10,7 @@ from uuid import UUID, uuid4
 import pytest
 import requests
 
+from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from embedded.supervision import PRODUCT
 from provisioning.backends.local.client import node_of
@@ -67,6 +68,20 @@ class Sleeper:
         assert self.customer.wait_for_operation(operation)["state"] == "succeeded"
 
 
+def wake_by_page(customer, path):
+    """Return a workflow page. While a wake takes over 10 s, the page has status 503, and a browser loads it again."""
+
+    def load():
+        try:
+            return customer.page(path)
+        except SetupError as error:
+            if "returned 503" not in str(error):
+                raise
+            return ""
+
+    return wait_until(load, "The page")
+
+
 @pytest.fixture(scope="module")
 def sleeper(stack):
     sleeper = Sleeper(stack)
@@ -108,14 +123,18 @@ def test_lists_scrapes_and_the_finder_leave_it_asleep_and_a_workflow_page_wakes_
     assert 'state{state="asleep"} 1' in customer.page(f"/api/v1{sleeper.path}/view/metrics")
     assert (sleeper.read_mark(), sleeper.is_billed()) == (mark, False)
 
-    wait_until(lambda: "hooked" in customer.page(f"{sleeper.path}/view/processes") and sleeper.is_billed(), "The bill")
+    wait_until(
+        lambda: "hooked" in wake_by_page(customer, f"{sleeper.path}/view/processes") and sleeper.is_billed(), "The bill"
+    )
 
 
 def test_it_falls_asleep_beside_open_pages_and_the_usage_page_shows_that(sleeper):
     customer = sleeper.customer
     live = "summary", "overview", "capacity", "counts/problems", "counts/tasks", "tasks/waiting"
     parts = "", "/settings", "/nodes", *(f"/view/{part}" for part in live)
-    wait_until(lambda: "hooked" in customer.page(f"{sleeper.path}/view/processes") and sleeper.is_billed(), "The wake")
+    wait_until(
+        lambda: "hooked" in wake_by_page(customer, f"{sleeper.path}/view/processes") and sleeper.is_billed(), "The wake"
+    )
 
     def read_pages():
         return {part: customer.page(sleeper.path + part) for part in parts}
@@ -147,7 +166,7 @@ def test_a_task_worker_reaches_a_sleepers_tasks_with_one_click(sleeper, task_wor
     sleeper.wait_for_sleep()
     link = re.search(r'href="([^"]+)">Wake it', task_worker.page(f"{sleeper.path}/view/tasks/waiting"))[1]
 
-    shown = task_worker.page(link)
+    shown = wake_by_page(task_worker, link)
 
     assert "My tasks" in shown
     wait_until(sleeper.is_billed, "The bill")
