@@ -97,7 +97,7 @@ PURPOSES = {
     "check": Needs(linked=(*WITH_GO, "actionlint")),
     "product": Needs(tools=PDF_LIBRARIES),
     "faults": Needs(tools=(FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES)),
-    "browser": Needs(tools=(CHROMIUM, *PDF_LIBRARIES)),
+    "browser": Needs(linked=WITH_GO, tools=(CHROMIUM, *PDF_LIBRARIES)),
     "servers": Needs(linked=WITH_GO, tools=(STRACE, HAPROXY, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "kubernetes": Needs(linked=WITH_GO),
     "release": Needs(linked=("node", "go")),
