@@ -76,7 +76,8 @@ def test_a_user_task_keeps_its_id_attributes_and_variables(engines):
     assert engines.ours.variables(instance) == theirs.variables(instance)
     assert engines.ours.get(f"task/{task}/localVariables") == theirs.get(f"task/{task}/localVariables")
     past = "history/process-instance", "id startTime businessKey"
-    assert read(engines.ours, *past) == read(theirs, *past)
+    # The node also has the history of earlier tests.
+    assert read(engines.ours, *past, processInstanceId=instance) == read(theirs, *past)
     losses = {it["message"].rpartition(" ")[2] for it in report["warnings"] if "loses" in it["message"]}
     assert losses == {"owner.", "comments."}
 
