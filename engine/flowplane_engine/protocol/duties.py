@@ -12,7 +12,7 @@ class Obstacle(StrEnum):
     """Why a node does not doze or sleep now, as its team reads it."""
 
     WORK = "It has had work recently, and sleeps only after a while without any."
-    START = "It was recently started, woken or allowed to sleep, and first waits for work."
+    START = "It was recently started, woken or allowed to sleep, and stays up for a while."
     QUESTION = (
         "Its history runs for about a minute, to answer a list, a scrape or a backup. That does not count as use."
     )
@@ -39,12 +39,14 @@ class Duty(msgspec.Struct, frozen=True):
         due_at: the engine's time at which a problem is known to begin, unless a command prevents that.
         has_waits: instances or cases are running, and may turn out to wait for unusually long.
         has_senders: it has inbound webhooks or sender keys, whose callers may not wait for a slow wake.
+        newest_alert: the id of the newest open alert, or 0.
     """
 
     obstacle: Obstacle | None = None
     due_at: int | None = None
     has_waits: bool = False
     has_senders: bool = False
+    newest_alert: int = 0
 
 
 class Visit(NamedTuple):
