@@ -108,7 +108,6 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
         state.apply_all([RemoteSubscribed(remote)])
         make_room(_ROW_BYTES)
     # Loading the controls and incidents has paused nothing.
-    state.untimed_change_at = 0
     state.untimed_changes.clear()
     return state
 

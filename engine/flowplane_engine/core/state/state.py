@@ -162,8 +162,6 @@ class State:
         # These have failed while the data format could not store them. Only the leader's memory has them.
         self.skipped_requests: list[e.RequestDeferred] = []
         # When a tree was last stopped or continued, or a pause has begun or ended whose times `Controls.pauses` lacks.
-        # No snapshot has this.
-        self.untimed_change_at = 0
         self.untimed_changes = UntimedChanges()
         # The erased trees that older data has brought back (`core.commands.erased_trees`).
         self.erased_roots: set[int] = set()
@@ -436,7 +434,6 @@ class State:
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         self.due.bring_forward(event.milliseconds)
         shift_order(self, event.milliseconds)
-        self.untimed_change_at -= event.milliseconds
         self.untimed_changes.set_clock_back(event.milliseconds)
         pauses = tuple(pause.shift(event.milliseconds) for pause in self.controls.pauses)
         self.controls = replace(self.controls, pauses=pauses)
@@ -923,8 +920,7 @@ class State:
 
     def _update_holds(self, instances: Iterable[ElementInstance], root_key: int = 0, *, is_timed: bool = False) -> None:
         if not is_timed:
-            self.untimed_change_at = self.now
-            self.untimed_changes.note(root_key, self.now)
+            self.untimed_changes.note(root_key, self.now, self.instances)
         for instance in instances:
             is_held = self.is_held(instance)
             for wait in instance.waits:

@@ -86,7 +86,7 @@ class Turns:
         # A heap of the times at which extensions end, with their timers' keys.
         self._extended: list[tuple[int, int]] = []
         self._catching_up_since: dict[int, int] = {}
-        self._untimed_change_at = self._state.untimed_change_at
+        self._untimed_change_count = self._state.untimed_changes.count
         self._controls = self._state.controls
 
     def should_raise_format(self) -> bool:
@@ -514,9 +514,9 @@ class Turns:
             while self._extended and self._extended[0][0] <= state.now:
                 _, key = heappop(self._extended)
                 self.ready[key] = None
-            if self._untimed_change_at != state.untimed_change_at or self._controls is not state.controls:
+            if self._untimed_change_count != state.untimed_changes.count or self._controls is not state.controls:
                 self._controls = state.controls
-                self._untimed_change_at = state.untimed_change_at
+                self._untimed_change_count = state.untimed_changes.count
                 self.ready.update(dict.fromkeys(state.holds))
             self.progress.wanted.update(partition for partition in state.outboxes if partition in self._blocked)
         self.end_command()

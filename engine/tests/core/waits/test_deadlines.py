@@ -9,6 +9,7 @@ from flowplane_engine.core.engine import CommandRejected, DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.events import LoansSettled
+from flowplane_engine.core.state import untimed_changes
 from flowplane_engine.core.tables.instances import Incident, Job
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import key_at
@@ -713,7 +714,8 @@ def test_a_held_timer_that_is_paused_keeps_no_expired_messages():
 _LARGE = {"text": "x" * 2**20}
 
 
-def test_the_stop_of_another_instance_does_not_end_catching_up():
+def test_the_stops_of_other_instances_do_not_end_catching_up(monkeypatch):
+    monkeypatch.setattr(untimed_changes, "_FEW_TREES", 1)
     *steps, timeout = b.catch("rest", DEADLINE), *race("one", A)
     cluster, _ = begin(model(b.receive_task("pay", B), [b.boundary("t", "pay", DEADLINE), *steps], timeout))
     cluster.do(1, "set_limits", {"instance_megabytes": 1})
@@ -722,8 +724,9 @@ def test_the_stop_of_another_instance_does_not_end_catching_up():
     cluster.run(45)
     cluster.publish("A", KEY, ttl=5)
     cluster.run(60)
-    cluster.start(AWAY, {"id": "large", **_LARGE})
-    assert cluster.leaders[AWAY].state.stopped
+    for _ in range(3):
+        cluster.start(AWAY, {"id": "large", **_LARGE})
+    assert len(cluster.leaders[AWAY].state.stopped) == 3
 
     cluster.recover()
     cluster.run(60)
