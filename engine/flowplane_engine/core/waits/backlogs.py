@@ -103,22 +103,13 @@ class Backlogs:
     def list_ready(self) -> Iterator[int]:
         """Return the keys of the subscriptions that can take a portion now, the longest waiting first."""
         keys = [key for key in self._state.backlogs if key not in self._state.holds]
-        return (key for key in keys if self._has_arrived(key) and not self._is_held(key))
+        return (key for key in keys if self._has_arrived(key) and not _is_held(self._tokens, key))
 
     def _has_arrived(self, key: int) -> bool:
         """Return whether a subscription's partition has the last portion. More would only pile up in the outbox."""
         receiver = partition_of_key(key)
         outbox = self._state.outboxes.get(receiver)
         return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
-
-    def _is_held(self, key: int) -> bool:
-        """Return whether a subscription's tree must not grow, because it is stopped, or suspended and full."""
-        backlog = self._state.backlogs.get(key)
-        if backlog is not None and has_full_receiver(self._state, backlog):
-            return True
-        if key in self._tokens.cells.reported.stopped_subscriptions:
-            return True
-        return any(is_stopped(state, key) for state in self._tokens.list_cell_states())
 
     def queues(self, message: Message, process_id: str) -> bool:
         """Return whether a message must queue behind a process's backlog. The subscriptions must be loaded."""
@@ -138,23 +129,39 @@ class Backlogs:
         else:
             opened_at = remote[process_id][backlog.key].opened_at
         # A subscription of an earlier release has no time, and would not find the message after its expiry.
-        can_wait = 0 < opened_at <= message.expires_at or message.expires_at >= state.now + _MIN_QUEUED_MS
-        return can_wait and self._is_moving(backlog.key)
+        return 0 < opened_at <= message.expires_at or message.expires_at >= state.now + _MIN_QUEUED_MS
 
-    def _is_moving(self, key: int) -> bool:
-        return self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(key)
 
-    def owes(self, message: Message) -> bool:
-        """Return whether an expired message must stay, because a backlog has not reached it yet."""
-        is_short_lived = message.expires_at - message.published_at < _MIN_QUEUED_MS
-        for backlog in self._state.backlogs.values():
-            is_same_topic = backlog.name == message.name and backlog.correlation_key == message.correlation_key
-            # A suspension may last for months, so `core.waits.retention` limits what stays for it.
-            if not is_same_topic or message.key <= backlog.after or has_full_receiver(self._state, backlog):
-                continue
-            if is_short_lived or self._is_moving(backlog.key):
-                return True
+def is_owed(tokens: Tokens, message: Message) -> bool:
+    """Return whether an expired message must stay, because a backlog has not reached it yet."""
+    state = tokens.state
+    for backlog in state.backlogs.values():
+        is_same_topic = backlog.name == message.name and backlog.correlation_key == message.correlation_key
+        # A suspension may last for months, so `core.waits.retention` limits what stays for it.
+        if not is_same_topic or message.key <= backlog.after or has_full_receiver(state, backlog):
+            continue
+        # Expired messages cannot go to disk, and one stopped instance must not take the memory of all others.
+        is_too_costly = tokens.budgets.memory_limits.is_tight and stands_still(tokens, backlog.key)
+        if not is_too_costly or message.expires_at - message.published_at < _MIN_QUEUED_MS:
+            return True
+    return False
+
+
+def stands_still(tokens: Tokens, key: int) -> bool:
+    """Return whether a subscription has a backlog that waits for a person or for memory."""
+    if key not in tokens.state.backlogs:
         return False
+    return tokens.budgets.memory_limits.max_growth is not None or _is_held(tokens, key)
+
+
+def _is_held(tokens: Tokens, key: int) -> bool:
+    """Return whether a backlog's tree must not grow, because it is stopped, or suspended and full."""
+    backlog = tokens.state.backlogs.get(key)
+    if backlog is not None and has_full_receiver(tokens.state, backlog):
+        return True
+    if key in tokens.cells.reported.stopped_subscriptions:
+        return True
+    return any(is_stopped(state, key) for state in tokens.list_cell_states())
 
 
 def is_stopped(state: State, key: int) -> bool:

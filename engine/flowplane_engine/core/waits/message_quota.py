@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES
+from flowplane_engine.core.waits.backlogs import stands_still
 from flowplane_engine.core.waits.kept_arrivals import find_full_receivers
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -37,6 +39,8 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
             full = find_full_receivers(state, topic)
             if full and _are_all_receivers(state, topic, full):
                 _check_unawaited(tokens, topic, is_kept=True)
+        if state.backlogs and _has_only_standing_backlogs(tokens, topic):
+            _check_unawaited(tokens, topic, is_kept=True, why="The instance that waits for this message is held up")
         if tokens.cells.full_outboxes:
             _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
@@ -58,7 +62,15 @@ def _are_all_receivers(state: State, topic: Topic, full: dict[str, int]) -> bool
     return waiting == full.keys()
 
 
-def _check_unawaited(tokens: Tokens, topic: Topic, *, is_kept: bool) -> None:
+def _has_only_standing_backlogs(tokens: Tokens, topic: Topic) -> bool:
+    state = tokens.state
+    keys = chain(state.message_subscriptions.get(topic, ()), state.remote_subscriptions.get(topic, ()))
+    return all(stands_still(tokens, key) for key in keys)
+
+
+def _check_unawaited(
+    tokens: Tokens, topic: Topic, *, is_kept: bool, why: str = "No instance waits for this message"
+) -> None:
     state = tokens.state
     name, correlation_key = topic
     tokens.check_new_work()
@@ -79,8 +91,8 @@ def _check_unawaited(tokens: Tokens, topic: Topic, *, is_kept: bool) -> None:
     if used >= quota or own >= _SMALL_SHARE * quota:
         raise CommandRejected(
             RejectionCode.NO_ROOM,
-            f"No instance waits for this message, and the quota of {quota // MEGABYTE:,} MB for such messages is used "
-            f"up. Those named {name!r} take {own / MEGABYTE:,.1f} MB. Delete unwanted messages, or raise the quota.",
+            f"{why}, and the quota of {quota // MEGABYTE:,} MB for such messages is used up. "
+            f"Those named {name!r} take {own / MEGABYTE:,.1f} MB. Delete unwanted messages, or raise the quota.",
         )
 
 

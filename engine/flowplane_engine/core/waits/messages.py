@@ -36,7 +36,7 @@ from flowplane_engine.core.tables.holds import find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription, check_not_suspended
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
-from flowplane_engine.core.waits.backlogs import Backlogs, Portion
+from flowplane_engine.core.waits.backlogs import Backlogs, Portion, is_owed
 from flowplane_engine.core.waits.delayed import find_cause, list_available, may_lack_message
 from flowplane_engine.core.waits.kept_arrivals import check_direct_message, has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
@@ -123,7 +123,7 @@ class MessageBroker:
 
     def expire(self, message: Message) -> None:
         """Drop a message whose time is over, unless a delayed subscription may need it."""
-        if self._retention.may_be_needed(message) or (self._state.backlogs and self.backlogs.owes(message)):
+        if self._retention.may_be_needed(message) or (self._state.backlogs and is_owed(self._tokens, message)):
             self._retention.keep_message(message)
         else:
             self._tokens.emit(MessageExpired(message.key))

@@ -1,11 +1,15 @@
 """A subscription that takes every message gets many buffered ones in portions."""
 
+import json
+
 import pytest
 from flowplane_engine.core.commands.due_items import DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import MessageCorrelated
+from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT
+from flowplane_engine.core.tables.instances import Incident
 from flowplane_engine.core.waits import backlogs
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import Partitions, key_at
@@ -186,18 +190,67 @@ def test_another_partition_gets_a_portion_when_it_has_the_one_before():
     assert not cluster.leaders[2].state.backlogs
 
 
-def test_a_stopped_instance_on_another_partition_gets_only_new_messages():
+def stop_with_backlog(partition):
+    """Return a cluster whose instance on this partition is stopped, and the key of its messages on partition 2."""
     cluster, key = Partitions(MODEL, partitions=2), key_at(2, partitions=2)
     cluster.do(1, "set_limits", {"instance_megabytes": 1})
-    cluster.leaders[2].take_over(MemoryLimits(), StaticHost([cluster.leaders[1].state]))
-    for number in range(3 * PORTION):
-        cluster.publish("paid", key, {"number": number, "text": "x" * (MEGABYTE // 3)}, ttl=600)
-    cluster.start(1, {"order": key})
     cluster.settle()
-    buffer = cluster.leaders[2].state.messages
-    before = buffer.unreceived_bytes
-
+    cluster.leaders[2].take_over(MemoryLimits(), StaticHost([it.state for it in cluster.leaders.values()]))
+    for number in range(2 * PORTION):
+        cluster.publish("paid", key, {"number": number, "text": "x" * (MEGABYTE // 3)}, ttl=600)
+    cluster.start(partition, {"order": key})
+    cluster.settle()
     cluster.wait(0)
-    cluster.publish("paid", key, {"number": -1}, ttl=600)
+    assert cluster.leaders[partition].state.stopped
+    assert cluster.leaders[2].state.backlogs
+    return cluster, key
 
-    assert buffer.unreceived_bytes == before > 2 * MEGABYTE
+
+def wait_for_hours(cluster):
+    """A message expires only after several rounds of questions between the partitions."""
+    for _ in range(8):
+        cluster.wait(3600)
+        cluster.settle()
+
+
+def let_continue(cluster, partition):
+    """Resolve the stop, and return the numbers of the messages in the order of their arrival."""
+    cluster.do(1, "set_limits", {"instance_megabytes": 0})
+    cluster.settle()
+    engine = cluster.leaders[partition]
+    (incident,) = (it for it in engine.state.waits.values() if isinstance(it, Incident))
+    cluster.do(partition, "resolve_incident", incident.key)
+    for _ in range(4):
+        cluster.wait(1)
+        cluster.settle()
+    jobs = sorted(engine.state.ready_jobs["work"].values(), key=lambda job: job.owner.parent.key)
+    return [json.loads(engine.job_variables(job))["mine"] for job in jobs]
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+@pytest.mark.parametrize("ttl", [0, 60])
+def test_a_new_message_waits_behind_the_backlog_of_a_stopped_instance_however_long(partition, ttl):
+    cluster, key = stop_with_backlog(partition)
+
+    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=ttl)
+    wait_for_hours(cluster)
+
+    assert let_continue(cluster, partition) == list(range(2 * PORTION + 1))
+
+
+def test_the_quota_bounds_what_waits_behind_the_backlog_of_a_stopped_instance():
+    cluster, key = stop_with_backlog(2)
+    cluster.do(1, "set_limits", {"message_megabytes": 1})
+    cluster.settle()
+
+    with pytest.raises(CommandRejected, match="is held up, and the quota of 1 MB"):
+        cluster.publish("paid", key)
+
+
+def test_the_backlog_of_a_stopped_instance_expires_when_memory_is_tight():
+    cluster, _ = stop_with_backlog(2)
+    cluster.leaders[2].take_over(MemoryLimits(is_tight=True))
+
+    wait_for_hours(cluster)
+
+    assert len(cluster.leaders[2].state.messages) == 0
