@@ -10,7 +10,7 @@ from flowplane_engine.core.partitioning import ALL_OTHERS
 from flowplane_engine.core.records.events import ControlsChanged, LedgerReset, LogPurged
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.waits.pauses import record_pauses
-from flowplane_engine.core.waits.suspension_marks import drop_signals
+from flowplane_engine.core.waits.suspension_marks import drop_signals_with_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -32,9 +32,8 @@ def change_controls(tokens: Tokens, controls: Controls, max_format: int) -> None
 def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
     """See `LogPurged`. Raises `CommandRejected`."""
     require_format(tokens, CONTROLS_FORMAT, max_format)
-    if kept := tokens.state.kept_signals.signals:
-        # Their variables may be what was erased.
-        drop_signals(tokens, len(kept))
+    # Their variables may be what was erased.
+    drop_signals_with_variables(tokens)
     tokens.emit(LogPurged(padding))
 
 

@@ -123,9 +123,9 @@ class KeptSignals(msgspec.Struct, array_like=True):
     size: int = 0
 
     def add(self, signal: DeliverSignal) -> None:
-        """Add the signal that has arrived last."""
+        """Add a signal after all others of its time."""
         insort(self.signals, signal, key=_read_time)
-        self.last_number = signal.number
+        self.last_number = max(self.last_number, signal.number)
         self.size += _measure(signal)
 
     def drop(self, count: int) -> None:

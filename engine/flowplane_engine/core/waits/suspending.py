@@ -1,4 +1,4 @@
-"""Begins a suspension: on a command, or because a resumed tree may have missed an event (ADR 64)."""
+"""Begins a suspension: on a command, or because a late tree may have missed an event (ADR 64)."""
 
 from __future__ import annotations
 
@@ -48,12 +48,16 @@ def stop_for_dropped_event(tokens: Tokens, turns: Turns, key: int) -> None:
     if not isinstance(wait, MessageSubscription | SignalSubscription):
         return
     root = wait.owner.root
-    if wait.opened_at > root.resumed_at or root.is_cancelled:
+    was_suspended = wait.opened_at <= root.resumed_at
+    # An outage drops no messages.
+    is_behind_outage = isinstance(wait, SignalSubscription) and tokens.moments.is_late(wait.opened_at)
+    if root.is_cancelled or not (was_suspended or is_behind_outage):
         return
     kind = "message" if isinstance(wait, MessageSubscription) else "signal"
+    delay = "its suspension" if was_suspended else "an outage"
     reason = (
-        f"The instance may have missed a {kind} named {wait.name!r}, which could not be kept during its suspension. "
-        "It is suspended again. If one was sent, move any overdue timer and send it again. "
+        f"The instance may have missed a {kind} named {wait.name!r}, which could not be kept during {delay}. "
+        "It is now suspended. If one was sent, move any overdue timer and send it again. "
         "Then resolve this incident and resume the instance."
     )
     tokens.raise_incident(wait.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, key)

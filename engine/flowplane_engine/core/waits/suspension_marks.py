@@ -9,8 +9,9 @@ from __future__ import annotations
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.records.events import MarksChanged, SignalsDropped
+from flowplane_engine.core.records.events import MarksChanged, SignalKept, SignalsDropped
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -62,7 +63,21 @@ def forget_marks(tokens: Tokens, before: int) -> None:
 
 
 def drop_signals(tokens: Tokens, count: int, needed_since: int = 0) -> None:
-    """Drop the oldest kept signals, and mark those that a suspended tree may still need."""
+    """Drop the oldest kept signals, and mark those that a late tree may still need."""
     needed = (it for it in tokens.state.kept_signals.signals[:count] if it.sent_at >= needed_since)
     add_marks(tokens, ((_find_slot(_DROPPED_SIGNAL, it.name), it.sent_at) for it in needed))
     tokens.emit(SignalsDropped(count))
+
+
+def drop_signals_with_variables(tokens: Tokens) -> None:
+    """Drop and mark the kept signals that have variables."""
+    signals = list(tokens.state.kept_signals.signals)
+    dropped = [it for it in signals if it.variables != NO_VARIABLES]
+    if not dropped:
+        return
+    add_marks(tokens, ((_find_slot(_DROPPED_SIGNAL, it.name), it.sent_at) for it in dropped))
+    # The log can only drop the oldest signals, so the others are kept anew.
+    tokens.emit(SignalsDropped(len(signals)))
+    for signal in signals:
+        if signal.variables == NO_VARIABLES:
+            tokens.emit(SignalKept(signal))
