@@ -1,6 +1,6 @@
 """Sends the source's deployments to the cluster, the oldest first.
 
-All versions go, since applications start old ones by their ids, and version tags choose them.
+All versions go, since applications start old ones by their ids, and bindings choose them by tag or number.
 """
 
 from __future__ import annotations
@@ -60,6 +60,8 @@ class Models:
         refusals: dict[str, str] = {}
         known: set[str] = set()
         calls: set[str] = set()
+        calls_of_latest: set[str] = set()
+        latest = {rows[-1]["id"] for rows in self._versions.values()}
         event_names: set[str] = set()
         for number, deployment_id in enumerate(chosen, 1):
             body = self._read_deployment(deployment_id, report) | {"start_timers": timers}
@@ -72,11 +74,13 @@ class Models:
                 for message in file["warnings"]:
                     report.warn(message, file["name"])
                 calls.update(file["calls"])
+                if latest.intersection(ids):
+                    calls_of_latest.update(file["calls"])
                 event_names.update(file["event_names"])
             show(number, len(chosen))
         self.refused.update(refusals)
         report.version_count = sum(map(len, self._versions.values())) - len(refusals)
-        self._report_refusals(refusals, calls, report)
+        self._report_refusals(refusals, calls, calls_of_latest, report)
         if is_dry_run:
             self._warn_of_shared_events(event_names, report)
             self._check_selection(known, report)
@@ -169,15 +173,26 @@ class Models:
             "definitions": self._by_file[resource["deploymentId"], resource["name"]],
         }
 
-    def _report_refusals(self, refusals: dict[str, str], calls: set[str], report: Report) -> None:
+    def _report_refusals(
+        self, refusals: dict[str, str], calls: set[str], calls_of_latest: set[str], report: Report
+    ) -> None:
         application = self._application
         for name, versions in self._versions.items():
             is_needed = name.startswith("process:") or name in calls or not application.process_keys
             for row in versions:
                 if row["id"] not in refusals:
                     continue
+                numbered = f"numbered:{row['version']}:{name}"
                 if row is versions[-1] and is_needed:
                     report.problems.append(f"{row['resource']} ({row['id']}): {refusals[row['id']]}")
+                elif numbered in calls_of_latest:
+                    subject = f"A process is bound to this version of {row['resource']} ({row['id']})"
+                    report.problems.append(f"{subject}: {refusals[row['id']]}")
+                elif numbered in calls:
+                    message = (
+                        "This version is left out, so the older processes that are bound to it will get incidents."
+                    )
+                    report.warn(f"{message} {refusals[row['id']]}", row["id"])
                 else:
                     report.warn(f"This version is left out. {refusals[row['id']]}", row["id"])
         for key in sorted({it["key"] for it in application.other_processes.values() if application.is_of_tenant(it)}):

@@ -113,10 +113,17 @@ class Previewer:
             self.result["errors"].append(error.message)
             self.result["is_valid"] = False
         self.result["preview_id"] = identify_preview(state, [it for _, it in self._models])
+        # Without a plan, any model may get a new version.
+        renewed = {
+            name
+            for _, it in self._models
+            if id(it) in changed or not self.result["is_valid"]
+            for name in _read_tags(it)
+        }
         for name, model in self._models:
             self._files[name]["models"].append(self._place(state, model, self._contents[name], id(model) in changed))
             if isinstance(model, Process):
-                self.warn(name, warn_of_missing(state, model, self._tags))
+                self.warn(name, warn_of_missing(state, model, self._tags, renewed))
                 if self.result["is_valid"] and id(model) not in changed:
                     self.warn(name, warn_of_ignored_priorities(state, model))
             elif isinstance(model, DecisionFile):

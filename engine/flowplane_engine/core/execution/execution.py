@@ -14,7 +14,7 @@ from flowplane_engine.core.execution.compensation import Compensations
 from flowplane_engine.core.execution.decisions import Decisions
 from flowplane_engine.core.execution.finishing import Finisher
 from flowplane_engine.core.execution.loops import Loops
-from flowplane_engine.core.flow.bindings import choose_form
+from flowplane_engine.core.flow.bindings import choose_task_form
 from flowplane_engine.core.flow.command_limits import (
     MAX_EFFORT,
     MAX_STEPS,
@@ -315,7 +315,7 @@ class Execution:
         headers = b""
         if job.computed_headers:
             headers = merge(job.headers, evaluate_attributes(job.computed_headers, context))
-        if job.form_id and (form := choose_form(self._state, element.process, job.form_id, job.form_binding)):
+        if job.form_id and (form := choose_task_form(self._state, element, context)):
             headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
         if type_ == NATIVE_USER_TASK_TYPE:
             headers = prepare_headers(headers or job.headers, self._state.now)

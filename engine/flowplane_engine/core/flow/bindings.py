@@ -6,16 +6,17 @@ rather than keys, because they must be known before anything is stored: processe
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason
 from flowplane_engine.core.rejections import ElementRejected
+from flowplane_engine.languages.bpmn.dialects import parse_version
 from flowplane_engine.languages.bpmn.graph import Binding, Element, ResourceKind
 from flowplane_engine.languages.bpmn.warnings import WarningCode, Warnings
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Container, Iterator, Mapping
 
     from flowplane_engine.core.records.requests import AddForm
     from flowplane_engine.core.state.state import State
@@ -23,6 +24,9 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
     from flowplane_engine.languages.dmn.model import Decision
     from flowplane_engine.languages.feel import Context, Expression
+
+# What a binding asks for: a tag, a number, or with None the version of the same deployment.
+_Choice: TypeAlias = str | int | None
 
 
 class _Link(NamedTuple):
@@ -48,6 +52,11 @@ def name_tagged(name: str, tag: str) -> str:
     return f"tagged:{tag!r}:{name}"
 
 
+def name_numbered(name: str, number: int) -> str:
+    """Return the name of one version of a model."""
+    return f"numbered:{number}:{name}"
+
+
 def name_target(kind: ResourceKind, model_id: str) -> str:
     """Return a key of `Process.bound`."""
     return f"{kind}:{model_id}"
@@ -62,7 +71,7 @@ def list_targets(resource_name: str, process: Process, included: Mapping[str, ob
     Raises:
         CommandRejected: a process or decision is missing. A missing form is allowed, as in earlier releases.
     """
-    links = [link for link in _list_links(process) if link.binding.tag is None]
+    links = [link for link in _list_links(process) if link.binding.selector is None]
     computed = tuple({name_target(link.kind, "") for link in links if link.target is None})
     if computed:
         targets = {name for name in included if name.startswith(computed)}
@@ -83,19 +92,23 @@ def warn_of_forms(state: State, process: Process) -> list[ModelWarning]:
     for element, kind, target, binding in _list_references(process):
         if kind is not ResourceKind.FORM or not target:
             continue
-        if binding is None or binding.tag is None:
-            tag = None
-        else:
-            tag = binding.tag.text
-        if binding is None and not state.catalogue.list_keys(kind, target):
-            message = f"The form {target!r} of {element.label} is not deployed. No form is shown until you deploy it."
+        subject = f"The form {target!r} of {element.label}"
+        choice = _read_fixed_choice(binding)
+        if binding is None or _is_computed(binding):
+            if not state.catalogue.list_keys(kind, target):
+                message = f"{subject} is not deployed. No form is shown until you deploy it."
+                warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
+        elif _find_key(state, process, kind, target, choice):
+            continue
+        elif isinstance(choice, int):
+            message = f"{subject} has no version {choice}, so no form is shown."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
-        elif binding is not None and not _find_key(state, process, kind, target, tag):
-            if tag is None:
+        else:
+            if choice is None:
                 lack = "is not in this deployment"
             else:
-                lack = f"has no version with the tag {tag!r} yet"
-            message = f"The form {target!r} of {element.label} {lack}, so its latest version is used."
+                lack = f"has no version with the tag {choice!r} yet"
+            message = f"{subject} {lack}, so its latest version is used."
             warnings.add_message(element.id, WarningCode.IGNORED_SETTING, message)
     return warnings.take()
 
@@ -108,23 +121,32 @@ def has_bound_calls(process: Process) -> bool:
     return any(link.kind is not ResourceKind.FORM for link in _list_links(process))
 
 
-def warn_of_missing(state: State, process: Process, included: Mapping[str, str]) -> list[ModelWarning]:
-    """Warn of the models that a process would not find. `included` maps its deployment's names to version tags."""
+def warn_of_missing(
+    state: State, process: Process, included: Mapping[str, str], renewed: Container[str]
+) -> list[ModelWarning]:
+    """Warn of the models that a process would not find.
+
+    `included` maps its deployment's names to version tags, and `renewed` has those that get a new version.
+    """
     warnings = Warnings()
     for element, kind, target, binding in _list_references(process):
         if not target:
             continue
         name = name_target(kind, target)
+        choice = _read_fixed_choice(binding)
         lack = ""
         if name not in included and not state.catalogue.list_keys(kind, target):
             lack = "is neither deployed nor among these files"
-        elif binding and binding.tag is None:
+        elif binding and binding.selector is None:
             if name not in included:
                 lack = "is not in this deployment"
-        elif binding and binding.tag is not None and binding.tag.is_constant:
-            tag = binding.tag.text
-            if included.get(name) != tag and not _find_key(state, process, kind, target, tag):
-                lack = f"has no version with the tag {tag!r}"
+        elif choice is not None and not _find_key(state, process, kind, target, choice):
+            if isinstance(choice, str) and included.get(name) != choice:
+                lack = f"has no version with the tag {choice!r}"
+            elif isinstance(choice, int) and (
+                name not in renewed or choice != state.catalogue.next_version(kind, target)
+            ):
+                lack = f"has no version {choice}"
         if lack:
             message = f"The {kind} {target!r} of {element.label} {lack}."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
@@ -139,16 +161,27 @@ def list_needs(state: State, process: Process) -> Iterator[Need]:
         name = name_target(kind, target)
         subject = f"The {kind} {target!r} of {element.label}"
         lack = "none of the valid files has it: add or correct its file."
-        if binding and binding.tag is None:
+        choice = _read_fixed_choice(binding)
+        if binding and binding.selector is None:
             message = f"{subject} must be in the same deployment, but {lack}"
             yield Need(name, kind is not ResourceKind.FORM, element.id, message)
-        elif binding and binding.tag is not None and binding.tag.is_constant:
-            tag = binding.tag.text
-            if not _find_key(state, process, kind, target, tag):
-                message = f"{subject} is not deployed with the tag {tag!r}, and {lack}"
-                yield Need(name_tagged(name, tag), False, element.id, message)
-        elif not state.catalogue.list_keys(kind, target):
-            yield Need(name, False, element.id, f"{subject} is not deployed, and {lack}")
+        elif choice is None:
+            if not state.catalogue.list_keys(kind, target):
+                yield Need(name, False, element.id, f"{subject} is not deployed, and {lack}")
+        elif _find_key(state, process, kind, target, choice):
+            continue
+        elif isinstance(choice, str):
+            message = f"{subject} is not deployed with the tag {choice!r}, and {lack}"
+            yield Need(name_tagged(name, choice), False, element.id, message)
+        elif choice == (number := state.catalogue.next_version(kind, target)):
+            yield Need(name, False, element.id, f"{subject} is not deployed in version {choice}, and {lack}")
+        else:
+            # No file defines this name, so the report always shows the problem.
+            message = (
+                f"{subject} is not deployed in version {choice}, and a new version would get the number {number}: "
+                "import the application, or change the binding."
+            )
+            yield Need(name_numbered(name, choice), False, element.id, message)
 
 
 def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:
@@ -156,17 +189,29 @@ def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:
     return [(kind, target) for _, kind, target, _ in _list_references(process) if target]
 
 
+def list_numbered(process: Process) -> Iterator[str]:
+    """Yield the names of the versions to which a process is bound by a constant number."""
+    for _, kind, target, binding in _list_references(process):
+        if target and isinstance(number := _read_fixed_choice(binding), int):
+            yield name_numbered(name_target(kind, target), number)
+
+
 def find_called(state: State, process: Process, warnings: Warnings) -> Iterator[int]:
     """Yield the keys of the versions that a deployed process would call now, and warn where none is known."""
     for element, kind, target, binding in _list_references(process):
-        tag = binding.tag if binding else None
         problem = ""
-        if target is None and binding and tag is None:
+        if target is None and binding and binding.selector is None:
             prefix = name_target(kind, "")
             bound = (name.removeprefix(prefix) for name in process.bound if name.startswith(prefix))
             yield from filter(None, (_find_key(state, process, kind, it, None) for it in bound))
-        elif target is None or (tag is not None and not tag.is_constant):
+        elif target is None or _is_computed(binding):
             problem = f"An expression chooses the {kind} of {element.label}, so it is not included."
+        elif target and binding and binding.is_by_number:
+            # The other cluster would give that file its next number, and make it the latest version.
+            problem = (
+                f"The {kind} {target!r} of {element.label} is bound to a version's number, so it is not included: "
+                "each cluster counts its own versions."
+            )
         elif key := _find_called_key(state, process, kind, target, binding):
             yield key
         elif target:
@@ -181,7 +226,7 @@ def _find_called_key(state: State, process: Process, kind: ResourceKind, target:
         return form.key if form else 0
     if binding is None:
         return state.catalogue.find_latest(kind, target)
-    return _find_key(state, process, kind, target, None if binding.tag is None else binding.tag.text)
+    return _find_key(state, process, kind, target, _read_fixed_choice(binding))
 
 
 def _list_links(process: Process) -> Iterator[_Link]:
@@ -208,6 +253,17 @@ def _read_constant(expression: Expression) -> str | None:
     return None
 
 
+def _is_computed(binding: Binding | None) -> bool:
+    return binding is not None and binding.selector is not None and not binding.selector.is_constant
+
+
+def _read_fixed_choice(binding: Binding | None) -> _Choice:
+    """Return the tag or the number, if the model has it as a constant."""
+    if binding is None or binding.selector is None or not binding.selector.is_constant:
+        return None
+    return parse_version(binding.selector.text) if binding.is_by_number else binding.selector.text
+
+
 # In an instance -------------------------------------------------------------------------------------------------------
 
 
@@ -215,42 +271,61 @@ def choose_process(state: State, element: Element, process_id: str, context: Con
     """Return what a call activity starts. Raises `CannotContinue` or `EvaluationError` if it has a binding."""
     if element.call is None or (binding := element.call.binding) is None:
         return state.latest.get(process_id)
-    return state.processes[_require_key(state, element, ResourceKind.PROCESS, process_id, _read_tag(binding, context))]
+    key = _require_key(state, element, ResourceKind.PROCESS, process_id, _evaluate(binding, context))
+    return state.processes[key]
 
 
 def choose_decision(state: State, element: Element, decision_id: str, context: Context) -> Decision | None:
     """Like `choose_process`, for a business rule task."""
     if element.decision is None or (binding := element.decision.binding) is None:
         return state.resources.latest_decisions.get(decision_id)
-    key = _require_key(state, element, ResourceKind.DECISION, decision_id, _read_tag(binding, context))
+    key = _require_key(state, element, ResourceKind.DECISION, decision_id, _evaluate(binding, context))
     return state.resources.read_decision(key, decision_id)
 
 
-def choose_form(state: State, process: Process, form_id: str, binding: Binding | None) -> AddForm | None:
-    """Return the bound version, or else the latest: models of earlier releases rely on that."""
-    if binding is not None:
-        if binding.tag is None:
-            tag = None
-        else:
-            tag = binding.tag.text
-        if key := _find_key(state, process, ResourceKind.FORM, form_id, tag):
-            return state.resources.forms[str(key)]
-    return state.resources.latest_forms.get(form_id)
+def choose_form(
+    state: State, process: Process, form_id: str, binding: Binding | None, computed_number: int | None = None
+) -> AddForm | None:
+    """Return the bound version. Only a new task knows the `computed_number` that its binding's expression gives.
+
+    The latest version replaces a missing one, because models of earlier releases rely on that. Those have no bindings
+    to a number, so such a binding shows no other form, as in Camunda 7.
+    """
+    if binding is None:
+        return state.resources.latest_forms.get(form_id)
+    choice = (computed_number or 0) if _is_computed(binding) else _read_fixed_choice(binding)
+    if key := _find_key(state, process, ResourceKind.FORM, form_id, choice):
+        return state.resources.forms[str(key)]
+    return None if binding.is_by_number else state.resources.latest_forms.get(form_id)
 
 
-def _read_tag(binding: Binding, context: Context) -> str | None:
-    if binding.tag is None:
+def choose_task_form(state: State, element: Element, context: Context) -> AddForm | None:
+    """Return the form with which a user task begins. Raises `EvaluationError`."""
+    job = element.job
+    assert job is not None
+    binding = job.form_binding
+    number = _evaluate(binding, context) if binding and binding.is_by_number else None
+    assert not isinstance(number, str)
+    return choose_form(state, element.process, job.form_id, binding, number)
+
+
+def _evaluate(binding: Binding, context: Context) -> _Choice:
+    if binding.selector is None:
         return None
-    return str(binding.tag.evaluate(context, "string"))
+    if binding.is_by_number:
+        return int(binding.selector.evaluate(context))
+    return str(binding.selector.evaluate(context, "string"))
 
 
-def _require_key(state: State, element: Element, kind: ResourceKind, target: str, tag: str | None) -> int:
-    if key := _find_key(state, element.process, kind, target, tag):
+def _require_key(state: State, element: Element, kind: ResourceKind, target: str, choice: _Choice) -> int:
+    if key := _find_key(state, element.process, kind, target, choice):
         return key
-    if tag is None:
+    if choice is None:
         lack = "is left of the deployment of this version"
+    elif isinstance(choice, int):
+        lack = f"is deployed in version {choice}"
     else:
-        lack = f"and the version tag {tag!r} is deployed"
+        lack = f"and the version tag {choice!r} is deployed"
     if kind is ResourceKind.PROCESS:
         reason = IncidentReason.PROCESS_NOT_FOUND
     else:
@@ -258,17 +333,19 @@ def _require_key(state: State, element: Element, kind: ResourceKind, target: str
     raise CannotContinue(reason, f"No {kind} with the id {target!r} {lack}.")
 
 
-def _find_key(state: State, process: Process, kind: ResourceKind, target: str, tag: str | None) -> int:
+def _find_key(state: State, process: Process, kind: ResourceKind, target: str, choice: _Choice) -> int:
     keys = state.catalogue.list_keys(kind, target)
-    if tag is None:
+    if choice is None:
         return keys.get(process.bound.get(name_target(kind, target), 0), 0)
-    if not tag:
+    if isinstance(choice, int):
+        return keys.get(choice, 0)
+    if not choice:
         return 0
     for key in sorted(keys.values(), reverse=True):
         if kind is ResourceKind.PROCESS:
             deployed_tag = state.processes.read_tag(key)
         else:
             deployed_tag = state.resources.tags[key][target]
-        if deployed_tag == tag:
+        if deployed_tag == choice:
             return key
     return 0

@@ -69,6 +69,12 @@ class IdentityLink(_Row):
     group_id: str | None = None
 
 
+class FormReference(_Row):
+    """The linked form of a user task. It has a `version` if it is bound to a number."""
+
+    version: int | None = None
+
+
 class UserTask(_Row):
     """An open user task. The importer adds the last two members."""
 
@@ -84,6 +90,7 @@ class UserTask(_Row):
     due: str | None = None
     follow_up: str | None = None
     form_key: str | None = None
+    camunda_form_ref: FormReference | None = None
     delegation_state: str | None = None
     attachment: bool | None = None
     comment: bool | None = None

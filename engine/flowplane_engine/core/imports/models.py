@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from flowplane_engine.core.commands.change_log import log_deployment
 from flowplane_engine.core.commands.deployment_records import DeploymentDetails, check_record, record_deployment
 from flowplane_engine.core.commands.deployments import Deployed, Deployments, Model
-from flowplane_engine.core.flow.bindings import list_called_ids, list_targets, name_target
+from flowplane_engine.core.flow.bindings import list_called_ids, list_numbered, list_targets, name_target
 from flowplane_engine.core.flow.former_ids import check_former_id
 from flowplane_engine.core.imports.documents import CannotMove, read_time
 from flowplane_engine.core.imports.status import require_phase
@@ -68,7 +68,7 @@ class SourceDeployment(msgspec.Struct):
 
 
 class FileOutcome(msgspec.Struct):
-    """Whether a file can be imported. `calls` has names such as `process:order`."""
+    """Whether a file can be imported. `calls` has names such as `process:order` and `numbered:2:process:order`."""
 
     name: str
     refusal: str = ""
@@ -206,13 +206,21 @@ class ImportedModels(Deployments):
         return self._state.processes.read_former_id(key)
 
     def _find_form(self, form: Form) -> int:
-        """The source shows no ids of forms. One that was here before the import must not replace a later version."""
+        """Return the key of an equal form from before the import, unless the import has added a version since.
+
+        The source shows no ids or numbers of forms. It has counted even an unchanged form in each deployment, so the
+        import does too: a task may be bound to a number.
+        """
         state = self._state
         status = state.controls.current_import
         keys = state.catalogue.list_keys(ResourceKind.FORM, form.id).values()
-        latest = max(keys, default=0)
-        usable = (key for key in keys if key == latest or status is None or latest <= status.last_key)
-        return max((key for key in usable if state.resources.by_key[key].content == form.content), default=0)
+        if status is not None and max(keys, default=0) > status.last_key:
+            return 0
+        return max((key for key in keys if state.resources.by_key[key].content == form.content), default=0)
+
+    def _number_form(self, form: Form) -> int:
+        """The versions that an aborted import has deleted must not shift the numbers of the next one."""
+        return max(self._state.catalogue.list_keys(ResourceKind.FORM, form.id), default=0) + 1
 
     def _check_version(self, version: _Version, timers: list[StartTimer], outcome: FileOutcome) -> None:
         model = version.model
@@ -223,7 +231,7 @@ class ImportedModels(Deployments):
         for timer in timers:
             if timer.definition_id == version.definitions[0].id:
                 _plan_timer(model, timer)
-        outcome.calls += sorted({name_target(*called) for called in list_called_ids(model)})
+        outcome.calls += sorted({name_target(*called) for called in list_called_ids(model)}.union(list_numbered(model)))
         events = (element.event for element in model.elements if element is not None and element.event is not None)
         outcome.event_names += sorted({it.name.text for it in events if it.type.value in ("message", "signal")})
 
@@ -235,8 +243,7 @@ class ImportedModels(Deployments):
             numbers |= {name_target(ResourceKind(it.kind), it.key): it.version for it in version.definitions}
             if isinstance(form := version.model, Form):
                 known = catalogue.identify(version.known_key)[1] if version.known_key else 0
-                name = ResourceKind.FORM, form.id
-                numbers[name_target(*name)] = known or catalogue.next_version(*name)
+                numbers[name_target(ResourceKind.FORM, form.id)] = known or self._number_form(form)
         for version in versions:
             if isinstance(process := version.model, Process):
                 try:
@@ -248,6 +255,8 @@ class ImportedModels(Deployments):
     def _add_version(self, version: _Version) -> Deployed:
         model = version.model
         former = {definition.key: (definition.version, definition.id) for definition in version.definitions}
+        if isinstance(model, Form):
+            former[model.id] = self._number_form(model), ""
         if isinstance(model, Process):
             self._install(version.file_name, model, [], former[model.id])
         else:

@@ -52,7 +52,8 @@ def restore_user_task(tokens: Tokens, owner: ElementInstance, task: UserTask) ->
     headers |= {HEADER_PREFIX + name: text for name, text in write_attributes(attributes).items()}
     if generated_form := job.computed_headers.get(FORM_KEY_HEADER):
         headers[FORM_KEY_HEADER] = generated_form.text
-    if job.form_id and (form := choose_form(tokens.state, element.process, job.form_id, job.form_binding)):
+    number = task.camunda_form_ref.version if task.camunda_form_ref else None
+    if job.form_id and (form := choose_form(tokens.state, element.process, job.form_id, job.form_binding, number)):
         headers[FORM_KEY_HEADER] = str(form.key)
     if problem := find_problem(headers):
         raise CannotMove(f"At the task {element.label}, the {problem}. Change that first.")

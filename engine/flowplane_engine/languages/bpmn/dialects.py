@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from enum import StrEnum
 from typing import Final
 
@@ -69,6 +70,11 @@ def _is_made_for_camunda8(root: XmlElement) -> bool:
 
 def _read_platform(root: XmlElement) -> str:
     return next((value for name, value in root.items() if name.endswith("}executionPlatform")), "")
+
+
+def parse_version(text: str) -> int | None:
+    """Return the version's number in a binding of Camunda 7, or None if the text is no such number."""
+    return int(text) if re.fullmatch("[+-]?[0-9]{1,10}", text) else None
 
 
 def read_setting(xml: XmlElement, name: str) -> str:

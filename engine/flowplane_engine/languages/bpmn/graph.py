@@ -70,9 +70,15 @@ class ResourceKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Binding:
-    """Chooses another version than the latest: the newest with this tag, or without one that of the same deployment."""
+    """Chooses another version than the latest.
 
-    tag: Expression | None
+    Attributes:
+        selector: gives the tag or the number. Without it, the version is that of the same deployment.
+        is_by_number: only Camunda 7 has such bindings.
+    """
+
+    selector: Expression | None
+    is_by_number: bool = False
 
 
 class TimerKind(Enum):

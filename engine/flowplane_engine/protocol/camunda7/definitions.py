@@ -7,7 +7,7 @@ from json import detect_encoding
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.dialects import read_setting
+from flowplane_engine.languages.bpmn.dialects import parse_version, read_setting
 
 if TYPE_CHECKING:
     from collections.abc import Container
@@ -43,9 +43,17 @@ def describe_start_form(content: bytes, start_id: str) -> Json:
         if document.attribute(start, "id") == start_id:
             form["key"] = read_setting(start, "formKey") or None
             if form_id := read_setting(start, "formRef"):
-                binding = read_setting(start, "formRefBinding") or "latest"
-                form["camundaFormRef"] = {"key": form_id, "binding": binding, "version": None}
+                form["camundaFormRef"] = describe_form_reference(start, form_id)
     return form
+
+
+def describe_form_reference(xml: document.XmlElement, form_id: str, chosen_version: int | None = None) -> Json:
+    """Describe how an element links its form. The `chosen_version` stands for a number that an expression gives."""
+    binding = read_setting(xml, "formRefBinding") or "latest"
+    version = None
+    if binding == "version" and (version := parse_version(read_setting(xml, "formRefVersion"))) is None:
+        version = chosen_version
+    return {"key": form_id, "binding": binding, "version": version}
 
 
 def find_diagram(definition: Json, file_names: Container[str]) -> str | None:

@@ -9,7 +9,7 @@ from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute, write_time
-from flowplane_engine.languages.bpmn.dialects import read_setting
+from flowplane_engine.languages.bpmn.dialects import parse_version, read_setting
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, read_form_id
 from flowplane_engine.view.history.definitions import is_camunda7
 from flowplane_engine.view.history.large_trees import LISTED_BYTES, ROW_BYTES, TreeSampler
@@ -36,6 +36,8 @@ SELECT t.key FROM elements e CROSS JOIN steps s ON s.id = e.step
     CROSS JOIN user_tasks t ON t.instance = e.instance AND t.owner = e.key
 WHERE e.key = ? AND s.role = 'user_task' AND NOT EXISTS (SELECT 1 FROM user_tasks WHERE owner = e.key AND ended IS NULL)
 """
+# In `form_tag`, this precedes the number of the version to which a task is bound. No tag in XML can hold it.
+NUMBER_MARK: Final = "\x01"
 _ADD: Final = """
 INSERT INTO user_tasks (key, owner, instance, step, is_native, state, created, form_id, form_tag)
 VALUES (?, ?, ?, ?, ?, 'CREATED', ?, ?, ?) ON CONFLICT (key) DO UPDATE
@@ -163,8 +165,16 @@ class UserTasks:
         (xml,) = self._execute("SELECT xml FROM definitions WHERE key = ?", (definition,)).fetchone()
         tasks = document.descendants(document.parse_xml(xml), "userTask")
         if is_camunda7(self._database, definition):
-            return {document.attribute(it, "id"): (read_setting(it, "formRef"), None) for it in tasks}
+            return {document.attribute(it, "id"): _read_camunda7_form(it) for it in tasks}
         return {document.attribute(it, "id"): _read_form(it) for it in tasks}
+
+
+def _read_camunda7_form(task: document.XmlElement) -> tuple[str, str | None]:
+    """Like `_read_form`. A number that an expression gives is left out, so that no version matches it."""
+    form_id = read_setting(task, "formRef")
+    if read_setting(task, "formRefBinding") != "version":
+        return form_id, None
+    return form_id, f"{NUMBER_MARK}{parse_version(read_setting(task, 'formRefVersion')) or ''}"
 
 
 def _read_form(task: document.XmlElement) -> tuple[str, str | None]:

@@ -18,7 +18,10 @@ REFUSED = {
     "let a worker call the service": node("serviceTask", "it", tag("c:connector")),
     "use a subprocess": node("transaction", "it", node("startEvent", "inner")),
     "CMMN": node("callActivity", "it", c_caseRef="claim"),
-    "version's number": node("callActivity", "it", calledElement="p", c_calledElementBinding="version"),
+    "write one in decisionRefVersion": node(
+        "businessRuleTask", "it", c_decisionRef="d", c_decisionRefBinding="version", c_decisionRefVersion="1.0"
+    ),
+    "has no version's number": node("callActivity", "it", calledElement="p", c_calledElementBinding="version"),
     "camunda:novelty": external("it", c_novelty="1"),
     "camunda:assignee": external("it", c_assignee="ada"),
     "camunda:formData where": external("it", tag("c:formData", tag("c:formField", id="a", type="long"))),

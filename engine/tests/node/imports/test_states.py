@@ -258,6 +258,51 @@ def test_versions_keep_their_numbers_ids_and_bindings(engines):
     assert work(engines.ours, "ship") == {"fee": 1}
 
 
+def bind(kind, prefix, number, **settings):
+    return node(kind, prefix, **settings, **{f"c_{prefix}Binding": "version", f"c_{prefix}Version": number})
+
+
+@pytest.mark.parametrize("engines", ["one_node", "two_cells"], indirect=True)
+def test_a_running_instance_finds_the_versions_whose_numbers_it_has(engines):
+    theirs, ours = engines.theirs, engines.ours
+    for number, title in enumerate("aabc", 1):
+        rules = decisions(table("fee", "1", {"fee": "integer"}, [["-", str(number)]]))
+        called = line(external(f"of-{number}"), process_id="child")
+        theirs.deploy_files({"a.bpmn": called, "a.dmn": rules, "a.form": f'{{"id": "check", "title": "{title}"}}'})
+    result_of(theirs.send("DELETE", f"process-definition/{theirs.ids('process-definition', version=1).pop()}"))
+    result = {"c_resultVariable": "fee", "c_mapDecisionResult": "singleEntry"}
+    content = line(
+        bind("userTask", "formRef", "${wanted}", c_formRef="check"),
+        bind("businessRuleTask", "decisionRef", "2", c_decisionRef="fee", **result),
+        bind("callActivity", "calledElement", "${wanted}", calledElement="child"),
+    )
+    instance = start(engines, content, values(wanted="3"))
+    (task,) = theirs.ids("task")
+    engines.run("stage")
+    engines.run("abort")
+
+    engines.move()
+
+    assert ours.get(f"task/{task}/deployed-form")["title"] == "b"
+    ours.post(f"task/{task}/complete")
+    assert ours.variables(instance)["fee"]["value"] == 2
+    assert topics(ours) == ["of-3"]
+
+
+@pytest.mark.parametrize("is_latest", [True, False])
+def test_a_refused_version_is_a_problem_if_a_latest_process_has_its_number(engines, is_latest):
+    for step in (node("serviceTask", "mail", c_expression="${mailer.send()}"), external("mail")):
+        engines.theirs.deploy(line(step, process_id="child"))
+    engines.theirs.deploy(line(bind("callActivity", "calledElement", "1", calledElement="child")))
+    if not is_latest:
+        engines.theirs.deploy(line(REVIEW))
+
+    report = engines.run("check", code=None)
+
+    assert ["bound to this version" in it for it in report["problems"]] == [True] * is_latest
+    assert ("that are bound to it" in str(report["warnings"])) != is_latest
+
+
 def test_only_the_commit_arms_start_events_and_none_repeats_its_start(engines):
     triggers = {
         "past": timer("timeDate", "2020-01-01T00:00:00Z"),

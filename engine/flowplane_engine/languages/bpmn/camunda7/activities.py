@@ -9,9 +9,9 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
-from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate, TaskPriority
+from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate, TaskPriority, VersionNumber
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
-from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, read_setting
+from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, parse_version, read_setting
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.languages.bpmn.generated_forms import GENERATED_FORM_ID, has_generated_form
 from flowplane_engine.languages.bpmn.graph import Behavior, Binding, Call, DecisionCall, Job, Loop
@@ -169,7 +169,10 @@ class ActivityReader:
         form_id = self.read_form_id()
         if self._element is process.root.start:
             process.start_form_id = form_id
-            process.start_form_binding = self.read_binding("formRef")
+            process.start_form_binding = binding = self.read_binding("formRef")
+            if binding and binding.selector and not binding.selector.is_constant:
+                text = "computes the version of its form, so no form is shown: a start has no variables yet"
+                self._source.warnings.add(self._xml, WarningCode.IGNORED_SETTING, text)
         elif form_id:
             text = f"links the form {shorten(form_id)!r}, which is not shown: only its trigger starts this event"
             self._source.warnings.add(self._xml, WarningCode.IGNORED_SETTING, text)
@@ -194,10 +197,19 @@ class ActivityReader:
         if kind == "versionTag" and tag:
             return Binding(self._read("a version tag", tag))
         if kind == "version":
-            self._refuse("is bound to a version's number, but a cluster counts from 1 again: choose another binding")
-        elif kind not in ("", "latest"):
-            self._refuse(f"has the binding {shorten(kind)!r}: use latest, deployment, or versionTag with a tag")
+            return self._read_number_binding(prefix)
+        if kind not in ("", "latest"):
+            advice = "use latest, deployment, version with a number, or versionTag with a tag"
+            self._refuse(f"has the binding {shorten(kind)!r}: {advice}")
         return None
+
+    def _read_number_binding(self, prefix: str) -> Binding | None:
+        number = self._read("a version", read_setting(self._xml, f"{prefix}Version"))
+        if number.is_constant and parse_version(number.text) is None:
+            self._refuse(f"is bound to a version, but has no version's number: write one in {prefix}Version")
+            return None
+        self._source.newest_feature = "Bindings to a version's number"
+        return Binding(VersionNumber(number.text), is_by_number=True)
 
     def read_decision(self) -> None:
         """Read a business rule task that refers to a decision."""

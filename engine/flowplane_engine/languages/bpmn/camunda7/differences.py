@@ -25,7 +25,7 @@ def warn_of_differences(draft: Draft) -> None:
             with_handlers_inside.add(scope)
             scope = scope.scope
     for element, xml in draft.origins.items():
-        texts = list(_describe_execution(element))
+        texts = [*_describe_execution(element), *_describe_bindings(element)]
         if element in with_handlers_inside:
             texts += _describe_compensation(element)
         for text in texts:
@@ -50,6 +50,23 @@ def _describe_execution(element: Element) -> Iterator[str]:
         for event in element.catches:
             if event.behavior is not Behavior.SCOPE and event.event and event.event.type not in _THROWN_TYPES:
                 yield f"still waits for {event.label} while its interrupting event subprocess runs, unlike in Camunda 7"
+
+
+def _describe_bindings(element: Element) -> Iterator[str]:
+    called = element.call or element.decision
+    if called and called.binding and called.binding.is_by_number:
+        yield (
+            "is bound to a version's number. Only an import keeps the numbers of Camunda 7. "
+            "Otherwise a cluster counts from 1, and gives an unchanged file no new version"
+        )
+    form_binding = element.job.form_binding if element.job else None
+    if element is element.process.root.start:
+        form_binding = element.process.start_form_binding
+    if form_binding and form_binding.is_by_number:
+        yield (
+            "is bound to a version's number of its form. A cluster counts a form's versions from 1, "
+            "and an import does not count those that were deleted in Camunda 7"
+        )
 
 
 def _describe_compensation(subprocess: Element) -> Iterator[str]:

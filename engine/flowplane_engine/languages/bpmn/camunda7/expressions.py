@@ -6,8 +6,10 @@ from contextlib import suppress
 from typing import Any
 
 from flowplane_engine.languages.bpmn.assignments import write_time
+from flowplane_engine.languages.bpmn.dialects import parse_version
+from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.times import respell
-from flowplane_engine.languages.feel import Context, due_time
+from flowplane_engine.languages.feel import Context, EvaluationError, due_time
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.languages.juel.evaluation import MissingVariable
 
@@ -47,6 +49,19 @@ class TaskPriority(JuelExpression):
             return super().evaluate(context, *expected)
         except MissingVariable:
             return 0
+
+
+class VersionNumber(JuelExpression):
+    """The number of the version to which a call, a decision or a form is bound."""
+
+    def evaluate(self, context: Context, *expected: str) -> int:
+        """Return the number, which may also be given as a text."""
+        text = self.evaluate_text(context)
+        number = parse_version(text or "")
+        if number is None:
+            value = "null" if text is None else repr(shorten(text))
+            raise EvaluationError(f"{shorten(self.text)!r} gave {value}, not the number of a version")
+        return number
 
 
 class EventCondition(JuelExpression):

@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.camunda7.activity_types import EVENT_TYPES, name_type
-from flowplane_engine.languages.bpmn.dialects import read_setting
-from flowplane_engine.protocol.camunda7.definitions import describe_file, read_documentation
+from flowplane_engine.protocol.camunda7.definitions import describe_file, describe_form_reference, read_documentation
 from flowplane_engine.view.history.definitions import index_elements
 from flowplane_engine.view.queries.camunda7.ids import look_up_id
 
@@ -43,13 +42,8 @@ def describe_tasks(request: ViewRequest, tasks: list[Json]) -> None:
     """Give user tasks their descriptions, and the bindings of their forms."""
     for task, xml in _pair_with_elements(request, tasks, "taskDefinitionKey"):
         task["description"] = task["description"] or read_documentation(xml)
-        if task.get("camundaFormRef"):
-            version = read_setting(xml, "formRefVersion")
-            task["camundaFormRef"] = {
-                "key": task["camundaFormRef"],
-                "binding": read_setting(xml, "formRefBinding") or "latest",
-                "version": int(version) if version.isdecimal() else None,
-            }
+        if form := task.get("camundaFormRef"):
+            task["camundaFormRef"] = describe_form_reference(xml, form["key"], form["version"])
 
 
 def _pair_with_elements(

@@ -6,6 +6,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES
 from flowplane_engine.view.history.tables.list_indexes import IS_ON_OPEN_LIST
@@ -38,7 +40,7 @@ from flowplane_engine.view.queries.camunda7.members import (
 from flowplane_engine.view.queries.camunda7.models import describe_tasks
 from flowplane_engine.view.queries.searches.operators import NUMBER, Related
 from flowplane_engine.view.queries.searches.places import of_step
-from flowplane_engine.view.queries.searches.resource import column
+from flowplane_engine.view.queries.searches.resource import ResultMember, column
 from flowplane_engine.view.queries.searches.user_tasks import USER_TASKS
 from flowplane_engine.view.queries.searches.variables import in_variables
 
@@ -75,6 +77,8 @@ _BY_ANY_CANDIDATE: Final = {
     "withCandidateUsers": only(_FOR_USER.format("1")),
     "withoutCandidateUsers": only(f"NOT {_FOR_USER.format('1')}"),
 }
+_FORM: Final = """CASE WHEN t.form_id != ''
+    THEN json_object('key', t.form_id, 'version', (SELECT version FROM resources WHERE key = t.form_key)) END"""
 _TASK: Final = {
     "id": column("t.key", ID, is_required=True),
     "name": USER_TASKS.members["name"],
@@ -88,7 +92,7 @@ _TASK: Final = {
     "taskDefinitionKey": _PLACE["activityId"],
     "formKey": column("t.external_form"),
     "suspended": suspension_of("t.instance"),
-    "camundaFormRef": column("nullif(t.form_id, '')"),
+    "camundaFormRef": ResultMember(_FORM, msgspec.json.decode),
 }
 
 

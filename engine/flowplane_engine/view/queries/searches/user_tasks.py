@@ -11,6 +11,7 @@ from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.operators import read_date, read_tests
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_states
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.user_tasks import NUMBER_MARK
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.scopes import name_scopes
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, Bindings, ValueKind, compare
@@ -36,9 +37,11 @@ _IN_STATES: Final = "t.state IN (SELECT value FROM json_each(:states))"
 _MAX_LISTS: Final = 20
 _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
 # The version that the task began with, or else as `core.flow.bindings` chooses.
-FORM_KEY: Final = """coalesce((SELECT key FROM forms WHERE key = t.form_key),
-    (SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
-    (SELECT max(key) FROM forms WHERE id = t.form_id))"""
+FORM_KEY: Final = f"""coalesce((SELECT key FROM forms WHERE key = t.form_key),
+    CASE WHEN t.form_tag GLOB '{NUMBER_MARK}*' THEN (SELECT f.key FROM forms f CROSS JOIN resources r ON r.key = f.key
+        WHERE f.id = t.form_id AND r.version = substr(t.form_tag, 2))
+    ELSE coalesce((SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
+        (SELECT max(key) FROM forms WHERE id = t.form_id)) END)"""
 _SIZES: Final = """
 SELECT name, state, count FROM task_counts
 WHERE kind = ? AND name IN (SELECT value FROM json_each(?)) AND state IN (SELECT value FROM json_each(?))"""
