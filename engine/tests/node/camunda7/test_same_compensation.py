@@ -122,6 +122,26 @@ def test_the_error_of_a_handler_starts_its_event_subprocess_again(api, name):
     assert list_waits(api, instance) == ["decide"]
 
 
+@pytest.mark.parametrize("kind", ["task", "subProcess", "callActivity"])
+def test_only_the_uncaught_error_of_a_task_differs_and_gets_a_warning(api, ours, name, kind):
+    api.deploy(line(work(name, "refund"), process_id=f"{name}-undo"))
+    handler = {
+        "task": work(name, "undo"),
+        "subProcess": subprocess("undo", work(name, "refund")),
+        "callActivity": node("callActivity", "undo", calledElement=f"{name}-undo"),
+    }[kind]
+    steps = node("task", "book"), compensate(), work(name, "after")
+    deployment = api.deploy(line(*steps, beside=undo_with("book", handler), process_id=name))
+    instance = api.start(name)
+
+    api.report(*api.fetch(name), "bpmnError", errorCode="E1")
+
+    assert list_waits(api, instance) == ([] if kind == "task" and api is not ours else ["after"])
+    assert [it["elementId"] for it in deployment.get("warnings", [])] == ["compensate"] * (
+        kind == "task" and api is ours
+    )
+
+
 def test_the_history_shows_a_handler_the_same_variables(ours, name):
     book = node("task", "book", repeat(True))
     event = compensate("", parameters({"why": "late"}))

@@ -5,12 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.bpmn.warnings import WarningCode
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.bpmn.graph import Element, Process
     from flowplane_engine.languages.bpmn.reading.draft import Draft
 
 _THROWN_TYPES: Final = (EventType.ERROR, EventType.ESCALATION)
@@ -24,8 +25,9 @@ def warn_of_differences(draft: Draft) -> None:
         while scope is not None and scope.scope is not None:
             with_handlers_inside.add(scope)
             scope = scope.scope
+    unguarded = _index_unguarded_handlers(draft.process)
     for element, xml in draft.origins.items():
-        texts = [*_describe_execution(element), *_describe_bindings(element)]
+        texts = [*_describe_execution(element), *_describe_bindings(element), *_describe_throw(element, unguarded)]
         if element in with_handlers_inside:
             texts += _describe_compensation(element)
         for text in texts:
@@ -67,6 +69,53 @@ def _describe_bindings(element: Element) -> Iterator[str]:
             "is bound to a version's number of its form. A cluster counts a form's versions from 1, "
             "and an import does not count those that were deleted in Camunda 7"
         )
+
+
+def _index_unguarded_handlers(process: Process) -> dict[tuple[Element, str], Element]:
+    """Return a handler whose worker can throw an uncaught error, for each scope and `activityRef` that would run one.
+
+    A worker may throw any code, so only an event that catches all errors guards a handler. Camunda 7 continues after an
+    uncaught error in a handler that is a subprocess or a call.
+    """
+    found: dict[tuple[Element, str], Element] = {}
+    for activity in process.compensated.values():
+        handler = activity.compensation_handler
+        if not handler or not handler.job or handler.job.type.text == NATIVE_USER_TASK_TYPE or _is_guarded(handler):
+            continue
+        inner = activity
+        while inner.scope is not None:
+            found.setdefault((inner.scope, ""), handler)
+            # The name of a subprocess with a handler of its own stands only for that handler.
+            if inner is activity or inner.compensation_handler is None:
+                found.setdefault((inner.scope, inner.id), handler)
+            inner = inner.scope
+    return found
+
+
+def _is_guarded(handler: Element) -> bool:
+    inner = handler
+    while inner.scope is not None:
+        # An event subprocess does not catch its own errors.
+        events = (it.event for it in inner.scope.catches if it is not inner)
+        if any(event and event.type is EventType.ERROR and not event.name.text for event in events):
+            return True
+        inner = inner.scope
+    return False
+
+
+def _describe_throw(element: Element, unguarded: dict[tuple[Element, str], Element]) -> Iterator[str]:
+    if element.behavior is not Behavior.THROW or not element.event or element.event.type is not EventType.COMPENSATION:
+        return
+    scope = element.scope
+    while scope is not None:
+        if handler := unguarded.get((scope, element.event.name.text)):
+            yield (
+                f"continues if the worker of a handler such as {handler.label} throws a BPMN error that nothing "
+                "catches. Camunda 7 may then wait forever. An error event without a code catches them all"
+            )
+            return
+        # An event in an event subprocess also compensates the scope around that.
+        scope = scope.scope if scope.event else None
 
 
 def _describe_compensation(subprocess: Element) -> Iterator[str]:
