@@ -27,6 +27,8 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
             same keys for other instances.
         attachments: the digests of their ids, each in a list of its own.
         shared_attachments: the same for those that stay. An older backup may lack the instances that share them.
+        changes: the id of the last erased entry of the change log, by the digest of its setting or deployment. Ids
+            rise with the clock, so the entries that follow a restore have higher ones.
         key_sources: `ViewSettings.own_sources`, when it was requested.
         has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
             backups have that instance too.
@@ -55,6 +57,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     roots: dict[str, int] = {}
     attachments: tuple[str, ...] = ()
     shared_attachments: tuple[str, ...] = ()
+    changes: dict[str, int] = {}
     key_sources: tuple[str, ...] = ("",)
     has_key_conflict: bool = False
     event_keys: tuple[str, ...] = ()
@@ -97,7 +100,7 @@ def decode_erasures(content: bytes) -> list[Erasure]:
 
 
 def make_digest(secret: bytes, value: str | int | list[str]) -> str:
-    """Return the digest of a business key, an instance's key or an attachment's id. No two kinds have the same."""
+    """Return the digest of a business key, an instance's key, an attachment's id or a setting. Kinds share none."""
     return hmac.digest(secret, msgspec.json.encode(value), "sha256")[:12].hex()
 
 

@@ -87,6 +87,11 @@ class Change(msgspec.Struct, array_like=True, frozen=True):
     versions: tuple[NewVersion, ...] = ()
     is_erased: bool = False
 
+    @property
+    def has_values(self) -> bool:
+        """Whether `erase` would take anything but the name."""
+        return bool(self.note) if self.versions else not self.is_erased
+
     def shares_subject(self, other: Change) -> bool:
         """Return whether both have changed the same setting, or deployed a common model."""
         if self.kind != other.kind:

@@ -48,6 +48,8 @@ SECTIONS: Final[dict[str, LoggedSection]] = {
     Section.BUSINESS_KEYS: LoggedSection(ChangeKind.BUSINESS_KEY, ("variable",)),
     Section.PERFORMANCE: LoggedSection(ChangeKind.PERFORMANCE, ProcessSettings.__struct_fields__),
 }
+# Only the kinds whose entries the view keeps have a section.
+SECTION_OF: Final[dict[str, str]] = {it.kind: section for section, it in SECTIONS.items()}
 # The view sets these by itself.
 _BOOKKEEPING: Final = frozenset(
     {"id", "revision", "changed_by", "changed_at", "created_at", "stored_at", "restored_at", "has_moved", "series"}

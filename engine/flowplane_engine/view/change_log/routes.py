@@ -1,4 +1,4 @@
-"""Lists and reads the change log, and erases values in it."""
+"""Lists and reads the change log."""
 
 from __future__ import annotations
 
@@ -15,10 +15,9 @@ from flowplane_engine.protocol.routes.declaration import FIRST_CHANGE_LOG, Route
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.change_log import schemas
-from flowplane_engine.view.change_log.fields import SECTIONS, split_setting
-from flowplane_engine.view.change_log.log import ChangeLog, erase_own, fetch_from_engine, read_own, read_setting
+from flowplane_engine.view.change_log.fields import SECTION_OF, split_setting
+from flowplane_engine.view.change_log.log import ChangeLog, fetch_from_engine, read_own, read_setting
 from flowplane_engine.view.change_log.undo import Current, list_differences, plan_undo
-from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.cell_functions import CellRoute
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, ViewRequest, not_found
 
@@ -30,7 +29,6 @@ _LISTED_CHARACTERS: Final = 200
 _LATER_CHANGES: Final = 20
 # The settings' own routes need `variables:read` too.
 _WITH_VARIABLES: Final = (ChangeKind.CLUSTER_VARIABLE, ChangeKind.BUSINESS_KEY, ChangeKind.PERFORMANCE)
-_SECTION_OF: Final[dict[str, str]] = {it.kind: section for section, it in SECTIONS.items()}
 
 
 class _View(ReadSide, Protocol):
@@ -73,11 +71,11 @@ async def list_changes(request: _Request, query: schemas.LoggedChangeQuery) -> P
 @route("GET", "changes/{change_id}")
 async def get_change(request: _Request) -> schemas.LoggedChangeDetail:
     """Read a change, and what undoing it would do."""
-    change, related = await _find(request)
+    change, related = await find_entry(request)
     if change.kind in _WITH_VARIABLES:
         request.require(Scope.READ_VARIABLES)
     later = [it for it in related.changes if it.id > change.id]
-    current = _read_current(request.view, change) if change.kind in _SECTION_OF else Current(related.current)
+    current = _read_current(request.view, change) if change.kind in SECTION_OF else Current(related.current)
     if change.versions and not change.before:
         # The entry stays readable while a cell is down. The deletion itself checks the instances again.
         with suppress(Refused):
@@ -90,23 +88,7 @@ async def get_change(request: _Request) -> schemas.LoggedChangeDetail:
     }
 
 
-@route("POST", "changes/{change_id}/erasure", credential_needs=Scope.ERASE)
-async def erase_change_values(request: _Request) -> schemas.ErasedChanges:
-    """Erase all logged values of a change's setting, or a deployment's note.
-
-    Authors and times stay. The engine's log and backups keep the values for a time.
-    """
-    change, related = await _find(request)
-    # Each value is in two entries, as the new one and as the old one.
-    changes = [change] if change.versions else related.changes
-    if change.kind in _SECTION_OF:
-        erase_own(request.database, changes, with_names=False)
-    else:
-        await request.view.node.fetch(commands.erase_changes([it.id for it in changes], with_names=False))
-    return {"count": len(changes)}
-
-
-async def _find(request: _Request) -> tuple[Change, ChangePage]:
+async def find_entry(request: ViewRequest) -> tuple[Change, ChangePage]:
     """Return the entry in the path, and all entries about its subject."""
     wanted = ChangeFilter(kinds=tuple(ChangeKind), related_to=request.key or -1)
     related = select_changes(read_own(request.database), wanted)
@@ -124,7 +106,7 @@ def _count_running(request: ViewRequest, definition_keys: list[int]) -> int:
 
 
 def _read_current(view: _View, change: Change) -> Current:
-    section = _SECTION_OF[change.kind]
+    section = SECTION_OF[change.kind]
     stored = read_setting(view.store, section, change.subject)
     setting = stored or view.change_log.find_default(section)
     fields, secrets = split_setting(section, setting)

@@ -41,7 +41,7 @@ class Rewind:
         self._time = time
         self._now = now
         since = self._position.tally.backup_time if time is None else time
-        self._erasures = [it for it in erasures if it.created_at >= since and not it.for_cell]
+        self._erasures = [it for it in erasures if it.created_at >= since and not (it.for_cell or it.changes)]
         self._erased_keys = {it.business_key for it in erasures}
         self._secrets = {it.secret for it in erasures}
         self._firsts: dict[Partition, int] = {}

@@ -1,8 +1,10 @@
 """On real nodes, comments, drafts and the change log outlast a failover, and follow a restore."""
 
 import shutil
+from base64 import b64encode
 
 import pytest
+from tests.languages.bpmn import build as b
 from tests.node.backup.cells.restores import restart_all
 from tests.node.backup.store import back_up, find_point, note_time, restart
 from tests.node.canary import list_files_with_data
@@ -128,3 +130,48 @@ def test_a_restored_backup_keeps_no_byte_of_erased_notes_or_earlier_values(tmp_p
 
         assert [it["is_erased"] for it in client.ask("changes", kind="cluster_variable")["items"]] == [True, True]
         assert list_files_with_data(node.folder) == []
+
+
+@pytest.mark.parametrize("folder", ["data", "copy"])
+def test_a_restore_repeats_the_erasure_of_logged_values_and_spares_later_ones(tmp_path, prefix, folder):
+    def list_entries(kind):
+        return client.ask("changes", kind=kind)["items"][::-1]
+
+    def erase_first(kind):
+        change(client, "POST", f"changes/{list_entries(kind)[0]['id']}/erasure")
+
+    def list_erased(kind):
+        return [it["is_erased"] for it in list_entries(kind)]
+
+    def list_states():
+        return {it["state"] for it in client.ask("erasures")["items"]}
+
+    with NodeProcess(tmp_path / "data", *VIEW, *prefix.options) as node, ViewClient(node.port, retries=True) as client:
+        for task, note in (("first", "canary note"), ("second", "Stays")):
+            content = b64encode(b.process(b.start(), b.task(task))).decode()
+            change(client, "POST", "deployments", files=[{"name": "a.bpmn", "content_base64": content}], note=note)
+        for name, value in (("limit", '"canary value"'), ("limit", "1"), ("other", "2")):
+            change(client, "POST", "cluster-variables", name=name, value=value)
+        change(client, "PATCH", "retention", event_days=9)
+        assert back_up(node) == "done"
+        change(client, "POST", "cluster-variables", name="limit", value="3")
+        for kind in ("deployment", "cluster_variable", "retention"):
+            erase_first(kind)
+        wait_until(lambda: "backup store" not in str(client.ask("erasures")["items"]))
+
+    restoring = *VIEW, *prefix.restoring(1)
+    with NodeProcess(tmp_path / folder, *restoring) as node, ViewClient(node.port, retries=True) as client:
+        assert [it["note"] for it in list_entries("deployment")] == [None, "Stays"]
+        assert list_erased("cluster_variable") == [True, True, False]
+        assert list_erased("retention") == [True]
+
+        change(client, "POST", "cluster-variables", name="limit", value="4")
+        # A further erasure applies the earlier ones once more.
+        change(client, "POST", "erasures", business_key="unknown")
+        wait_until(lambda: "erasing" not in list_states())
+
+        assert list_erased("cluster_variable") == [True, True, False, False]
+        # A restore in place keeps the earlier data for its rollback.
+        if folder == "copy":
+            wait_until(lambda: list_states() == {"clean"}, seconds=400)
+            assert list_files_with_data(node.folder) == []

@@ -13,6 +13,7 @@ from flowplane_engine.protocol.erasures import Purge
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.actions.erasure import removal
 from flowplane_engine.view.actions.erasure.search import Search, list_tree, make_message_place
+from flowplane_engine.view.change_log.fields import SECTION_OF
 from flowplane_engine.view.change_log.log import erase_own, fetch_from_engine, read_own
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.node_client import commands
@@ -28,6 +29,9 @@ if TYPE_CHECKING:
 
 _Item = TypeVar("_Item")
 _AT_ONCE: Final = 500
+_ENGINE_KINDS: Final = tuple(kind for kind in ChangeKind if kind not in SECTION_OF)
+# The engine's other entries have only numbers, and names from models.
+_KINDS_WITH_TEXTS: Final = (ChangeKind.CLUSTER_VARIABLE, ChangeKind.DEPLOYMENT)
 
 
 async def send_purge(node: NodeClient, purge: Purge) -> dict[int, int] | None:
@@ -108,15 +112,19 @@ class Eraser:
 
     async def erase_changes(self, node: NodeClient | None) -> bool:
         """Erase entries of the change log, with `node` also in the engine, and return whether that has worked."""
-        erase_own(self._database, self._search.find_changes(read_own(self._database)), with_names=True)
+        search = self._search
+        # Business keys go first, because they take the name of an entry whose values have them.
+        erase_own(self._database, search.find_changes(read_own(self._database)), with_names=True)
+        erase_own(self._database, search.find_erased_values(read_own(self._database)), with_names=False)
         if node is None:
             return True
         try:
-            # The engine's other entries have only numbers, and names from models.
-            for kind in (ChangeKind.CLUSTER_VARIABLE, ChangeKind.DEPLOYMENT):
-                page = await fetch_from_engine(node, ChangeFilter(kinds=(kind,)))
-                if ids := [it.id for it in self._search.find_changes(page.changes)]:
+            for kind in _ENGINE_KINDS:
+                changes = (await fetch_from_engine(node, ChangeFilter(kinds=(kind,)))).changes
+                if kind in _KINDS_WITH_TEXTS and (ids := [it.id for it in search.find_changes(changes)]):
                     await node.fetch(commands.erase_changes(ids, with_names=True))
+                if ids := [it.id for it in search.find_erased_values(changes)]:
+                    await node.fetch(commands.erase_changes(ids, with_names=False))
         except Refused:
             return False
         return True

@@ -308,7 +308,7 @@ class Erasures:
         # Messages go first, because the end of an instance lets a kept one start the next.
         is_done = await eraser.erase_messages(node) and await eraser.erase_instances(node)
         is_done &= await eraser.erase_attachments(node)
-        if any(it.business_key for it in erasures):
+        if any(it.business_key or it.changes for it in erasures):
             is_done &= await eraser.erase_changes(node if self._follower.progress.has_changes else None)
         await eraser.erase_events()
         await eraser.erase_mentions()

@@ -9,12 +9,12 @@ import msgspec
 from msgspec.structs import replace
 
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
-from flowplane_engine.protocol.erasures import Erasure
+from flowplane_engine.protocol.erasures import Erasure, make_digest
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import make_change, make_etag, merge
-from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, Router, Since, Spread
+from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_CHANGE_LOG, FIRST_SEARCHES, Router, Since, Spread
 from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.actions.erasure import schemas
 from flowplane_engine.view.actions.erasure.cleanings import Cleaning, CleaningProgress
@@ -33,6 +33,12 @@ from flowplane_engine.view.actions.erasure.reports import (
     list_silent_cells,
     merge_report,
 )
+from flowplane_engine.view.actions.erasure.search import name_change
+from flowplane_engine.view.change_log.fields import SECTION_OF
+from flowplane_engine.view.change_log.log import erase_own
+from flowplane_engine.view.change_log.routes import find_entry
+from flowplane_engine.view.change_log.schemas import ErasedChanges
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.node_client.cells import read_content
 from flowplane_engine.view.queries.request import not_found, refusing_invalid, writing
 from flowplane_engine.view.queries.searches.instances import INSTANCES
@@ -120,6 +126,10 @@ def _find_problem(request: ErasureRequest, body: schemas.NewErasure, erasure: Er
         return f"This would erase {count_of(count, 'instance')}, more than the confirmed {body.max_instances:,}."
     if running and not body.cancel_running:
         return f"This would erase {count_of(running, 'running instance')}. Wait, or confirm with cancel_running."
+    return _find_excess(request, erasure)
+
+
+def _find_excess(request: ErasureRequest, erasure: Erasure) -> str:
     kept = [*(it for it in list_reported(request) if not it.is_deletion), erasure]
     digests = sum(len(it.roots) + len(it.attachments) + len(it.shared_attachments) for it in kept)
     if len(kept) > MAX_ERASURES or digests > _MAX_ROOTS:
@@ -128,6 +138,36 @@ def _find_problem(request: ErasureRequest, body: schemas.NewErasure, erasure: Er
             "Delete the reports of those whose data is in no backup any more."
         )
     return ""
+
+
+@route("POST", "changes/{change_id}/erasure", since=FIRST_CHANGE_LOG, credential_needs=Scope.ERASE)
+async def erase_change_values(request: ErasureRequest) -> ErasedChanges:
+    """Erase all logged values of a change's setting, or a deployment's note.
+
+    Authors and times stay. This gets a report among the erasures, and every restore repeats it.
+    """
+    view = request.view
+    change, related = await find_entry(request)
+    # Each value is in two entries, as the new one and as the old one.
+    changes = [change] if change.versions else related.changes
+    # A repeated request needs no second erasure.
+    if count := sum(it.has_values for it in changes):
+        erasure = view.erasures.draft(request.now, view.settings.own_sources)
+        erasure = replace(
+            erasure,
+            changes={make_digest(erasure.secret, name_change(change)): max(it.id for it in changes)},
+            counts=dict.fromkeys(schemas.ErasedCounts.__annotations__, 0) | {"change_count": count},
+        )
+        if problem := _find_excess(request, erasure):
+            raise Refused(f"{problem} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+        with writing("erasure"):
+            view.erasures.add(erasure)
+        # The erasure would reach them only after the response.
+        if change.kind in SECTION_OF:
+            erase_own(request.database, changes, with_names=False)
+        else:
+            await view.node.fetch(commands.erase_changes([it.id for it in changes], with_names=False))
+    return {"count": len(changes)}
 
 
 def _find(request: ErasureRequest) -> Erasure:

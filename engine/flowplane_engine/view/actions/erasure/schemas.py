@@ -76,6 +76,7 @@ class ErasureReport(ErasedCounts):
     """An erasure's progress. It does not say what was erased."""
 
     id: str
+    change_count: NotRequired[Annotated[int, about("Only if it has erased the values of entries in the change log.")]]
     state: Annotated[str, about("`erasing`, then `erased` from the view, and `clean` when no file has it.")]
     requested_by: str
     created_at: datetime

@@ -71,7 +71,8 @@ class Search:
         self._has_instances = self._has_roots or self._has_deletions or bool(self._deleted_elsewhere)
         self._by_digest: dict[str, list[Erasure]] = {}
         for erasure in erasures:
-            for digest in (erasure.business_key, erasure.topic_key, *erasure.roots, *erasure.attachments):
+            keys = erasure.business_key, erasure.topic_key
+            for digest in (*keys, *erasure.roots, *erasure.attachments, *erasure.changes):
                 self._by_digest.setdefault(digest, []).append(erasure)
         # JSON may escape any other character.
         self._hint = max(re.findall("[A-Za-z0-9]+", business_key), key=len, default="")
@@ -153,6 +154,16 @@ class Search:
     def find_changes(self, changes: Sequence[Change]) -> list[Change]:
         """Return the entries of the change log that have a business key in a variable's value, a text or a note."""
         return [it for it in changes if any(self.names(value, it.time) for value in _list_typed_values(it))]
+
+    def find_erased_values(self, changes: Sequence[Change]) -> list[Change]:
+        """Return the entries of the change log that have values or a note again, which somebody has erased there."""
+        return [it for it in changes if it.has_values and self._names_change(it)]
+
+    def _names_change(self, change: Change) -> bool:
+        digests = (make_digest(secret, name_change(change)) for secret in self._secrets)
+        found = {it.id for key in digests for it in self._by_digest.get(key, ()) if change.id <= it.changes[key]}
+        self.matched |= found
+        return bool(found)
 
     def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of messages."""
@@ -321,6 +332,11 @@ def list_quoted_places(database: sqlite3.Connection, instances: list[int]) -> fr
 def make_message_place(name: str) -> tuple[str, str]:
     """Return the place of a message's alerts. A name may come from a variable, so all names share 4,096 places."""
     return "", hash_key(name).hex()[:3]
+
+
+def name_change(change: Change) -> list[str]:
+    """Return what stands for an entry in an erasure. A backup may have entries of a setting that the log has lost."""
+    return [change.kind, change.subject, str(change.id) if change.versions else ""]
 
 
 def name_deletion(key: int) -> int:
