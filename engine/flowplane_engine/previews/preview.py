@@ -112,7 +112,7 @@ class Previewer:
         except CommandRejected as error:
             self.result["errors"].append(error.message)
             self.result["is_valid"] = False
-        self.result["preview_id"] = identify_preview(state, [it for _, it in self._models])
+        self.result["preview_id"] = self.identify(state)
         # Without a plan, any model may get a new version.
         renewed = {
             name
@@ -130,6 +130,10 @@ class Previewer:
                 self.warn(name, _warn_of_moves(state, model))
             self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
         self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
+
+    def identify(self, state: State) -> str:
+        """Return the preview's id, which needs only `read`."""
+        return identify_preview(state, [it for _, it in self._models])
 
     def warn_of_later_work(self, state: State, origins: dict[str, FileOrigin], bases: dict[str, str]) -> None:
         """Call this before `plan`, whose warnings may use up a file's limit. The arguments are by the files' names."""

@@ -16,15 +16,7 @@ KINDS: Final = {ResourceKind.PROCESS: "process", ResourceKind.DMN_FILE: "dmn", R
 _CalledKind: TypeAlias = Annotated[str, about("`process`, `decision` or `form`.")]
 _Kind: TypeAlias = Annotated[str, about("`process`, `dmn` or `form`.")]
 _OriginId: TypeAlias = Annotated[str, msgspec.Meta(pattern="^[a-z0-9_-]{0,64}$")]
-BaseDigest: TypeAlias = Annotated[
-    str,
-    msgspec.Meta(pattern="^([0-9a-f]{64})?$"),
-    about(
-        "Of the deployed file from which this one was made. A dry run warns of later versions, and a deployment "
-        "without a `preview_id` gets 409 for them.",
-        since="1.9.0",
-    ),
-]
+BaseDigest: TypeAlias = Annotated[str, msgspec.Meta(pattern="^([0-9a-f]{64})?$")]
 
 
 class DeploymentFile(Input, kw_only=True):
@@ -32,7 +24,14 @@ class DeploymentFile(Input, kw_only=True):
 
     name: Annotated[str, msgspec.Meta(min_length=1, max_length=255), about("A form's ends in `.form`.")]
     content_base64: Annotated[str, about("The file's bytes, which are stored unchanged.", blank=True)]
-    base_sha256: BaseDigest = ""
+    base_sha256: Annotated[
+        BaseDigest,
+        about(
+            "Of the deployed file from which this one was made. A dry run warns of later versions, and a deployment "
+            "without a `preview_id` gets 409 for them.",
+            since="1.9.0",
+        ),
+    ] = ""
     draft_id: Annotated[_OriginId, about("The draft that the file comes from.", since="1.9.0")] = ""
     source_cluster_id: Annotated[_OriginId, about("The cluster that the file comes from.", since="1.9.0")] = ""
 

@@ -72,9 +72,7 @@ async def deploy_models(
     preview_id = body.preview_id
     if not preview_id and any(file.base_sha256 for file in body.files):
         # The preview's id makes the deployment fail if another one comes between the two.
-        preview = await _preview(request, files, choice, body)
-        _refuse_later_work(preview, body)
-        preview_id = preview["preview_id"]
+        preview_id = await _check_bases(request, files, choice, body)
     call = PreviewedDeployment(list(files.items()), preview_id, choice, body.note.strip(), _read_origins(body))
     try:
         deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
@@ -169,14 +167,27 @@ def _check_may_read(request: GatewayRequest, kind: str, content: bytes) -> None:
         request.require(Scope.WRITE)
 
 
-def _refuse_later_work(preview: schemas.DeploymentPreview, body: schemas.NewDeployment) -> None:
-    """Refuse a file with a base that would undo later work. Without a dry run, nobody has seen that warning."""
-    names_with_base = {file.name for file in body.files if file.base_sha256}
-    for file in preview["files"]:
+async def _check_bases(
+    request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice, body: schemas.NewDeployment
+) -> str:
+    """Refuse a file with a base that would undo later work, or else return the id that a preview would have.
+
+    Without a dry run, nobody has seen that warning. Nobody would see the rest of a preview, which reads all instances.
+    """
+    previewer = await _read(request, files, choice)
+    state = (await catch_up(request.node)).engine.state
+    bases = _read_bases(body)
+    previewer.warn_of_later_work(state, _read_origins(body), bases)
+    for file in previewer.result["files"]:
         for warning in file["warnings"]:
-            if file["name"] in names_with_base and warning["code"] == WarningCode.UNDOES_LATER_WORK:
+            if bases[file["name"]] and warning["code"] == WarningCode.UNDOES_LATER_WORK:
                 advice = "Nothing was deployed. To deploy it anyway, send the `preview_id` of a dry run."
                 raise Refused(f"{file['name']}: {warning['message']} {advice}", HTTPStatus.CONFLICT, "INVALID_STATE")
+    return previewer.identify(state)
+
+
+def _read_bases(body: schemas.NewDeployment) -> dict[str, str]:
+    return {it.name: it.base_sha256 for it in body.files}
 
 
 def _read_origins(body: schemas.NewDeployment) -> dict[str, FileOrigin]:
@@ -198,14 +209,18 @@ def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
     return decoded
 
 
+async def _read(request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice) -> Previewer:
+    previewer = Previewer(files, choice)
+    forms = [form.content for form in request.node.first_replica.state.resources.forms.values()]
+    await asyncio.get_running_loop().run_in_executor(READER, previewer.read, forms)
+    return previewer
+
+
 async def _preview(
     request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice, body: schemas.NewDeployment
 ) -> schemas.DeploymentPreview:
     node = request.node
-    previewer = Previewer(files, choice)
-    loop = asyncio.get_running_loop()
-    forms = [form.content for form in node.first_replica.state.resources.forms.values()]
-    await loop.run_in_executor(READER, previewer.read, forms)
+    previewer = await _read(request, files, choice)
     for name, content in files.items():
         if uses_connectors(content) and not request.runs_connectors():
             previewer.warn(name, [SWITCHED_OFF])
@@ -214,12 +229,11 @@ async def _preview(
         previewer.check_separately(first.engine)
         return previewer.result
     if not body.problems_only:
-        bases = {it.name: it.base_sha256 for it in body.files}
-        previewer.warn_of_later_work(first.engine.state, _read_origins(body), bases)
+        previewer.warn_of_later_work(first.engine.state, _read_origins(body), _read_bases(body))
     previewer.plan(first.engine, first.host.find_common_format())
     is_complete = not body.problems_only and await check_instances(node, previewer.targets, files, choice)
     for _, result in previewer.targets.values():
         result["is_complete"] = is_complete
     if not body.problems_only:
-        await loop.run_in_executor(READER, previewer.compare)
+        await asyncio.get_running_loop().run_in_executor(READER, previewer.compare)
     return previewer.result

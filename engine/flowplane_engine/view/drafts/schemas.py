@@ -24,7 +24,9 @@ class DraftUpload(DraftName, kw_only=True):
 
     file_type: DraftKind
     content_base64: Annotated[str, about("At most 2 MB, which are stored unchanged.", max_bytes=MAX_DRAFT_BYTES)]
-    base_sha256: BaseDigest = ""
+    base_sha256: Annotated[BaseDigest, about("Of the deployed file from which the draft was begun.", since="1.9.0")] = (
+        ""
+    )
     base_version: Annotated[
         int,
         msgspec.Meta(ge=0, le=2**31 - 1),
