@@ -4,6 +4,8 @@ import subprocess
 import sys
 from contextlib import contextmanager
 
+from aiokafka import AIOKafkaProducer
+
 from embedded.processes import stop_session
 from embedded.setup import CHECKOUT
 
@@ -19,3 +21,10 @@ def starting_kafka(host="127.0.0.1"):
             yield lambda: server.stdout.readline().split()[-1]
         finally:
             stop_session(server)
+
+
+async def send_records(address, topic, values, *, key, headers=()):
+    """Send texts with one key, so that they stay in order."""
+    async with AIOKafkaProducer(bootstrap_servers=address) as producer:
+        for value in values:
+            await producer.send_and_wait(topic, value.encode(), key=key.encode(), headers=list(headers))

@@ -24,7 +24,7 @@ from pyzeebe.proto import gateway_pb2_grpc
 import examples.order_fulfilment
 from embedded.http_client import wait_for
 from provisioning.backends.local.layout import RegionFolder
-from tests.e2e import losses, monitor_requests
+from tests.e2e import losses, monitor_requests, source_requests
 from tests.e2e.automation_requests import connect_without_secret, receive_events
 from tests.e2e.bills import download_bills
 from tests.e2e.camunda7_steps import import_marked_instance, report_on_marked_models, run_marked_model
@@ -48,6 +48,7 @@ from tests.e2e.form_requests import fill_in_marked_forms
 from tests.e2e.stack import Stack
 from tests.e2e.task_requests import work_on_task
 from tests.e2e.view_requests import ViewRequests
+from tests.kafka import starting_kafka
 from tests.views import make_webhook_model
 from tools.screenshots.sample_orders import SampleShop
 
@@ -340,3 +341,26 @@ def test_reports_of_lost_data_hold_no_workflow_data(stack: Stack, collector) -> 
         assert find_canaries({"decision": "cluster.continued_after_loss"}, postgres_dump(stack))
         stored = chain(postgres_dump(stack), postgres_files(stack.home), control_plane_files(stack.home))
         assert find_canaries(canaries, chain(stored, monitor.chunks(), collector.chunks())) == []
+
+
+@pytest.mark.servers
+def test_a_source_that_goes_back_leaves_its_records_in_the_engine(stack: Stack, collector) -> None:
+    canaries = {name: f"canary-{uuid4().hex}" for name in source_requests.CANARIES}
+    customer = stack.customer()
+    with (
+        starting_kafka() as find_kafka,
+        monitor_redis(stack.home) as monitor,
+        receive_events(customer) as events,
+        running_cluster(stack, customer) as cluster,
+    ):
+        source_requests.read_and_rewind(cluster, find_kafka(), canaries)
+        # A backup has the source's offsets.
+        cluster.back_up()
+
+        assert find_canaries({"data": canaries["record data"]}, files(cluster.folder.path))
+        assert find_canaries({"decision": "cluster.source_rewound"}, postgres_dump(stack))
+        assert find_canaries({"route": "view/sources/<str:source_id>/rewind"}, files(stack.home.logs))
+        metrics = "the metrics", requests.get(f"{stack.public_url}/metrics", timeout=60).content
+        stored = chain(postgres_dump(stack), postgres_files(stack.home), control_plane_files(stack.home))
+        passed = chain(redis_keys(stack.home), monitor.chunks(), collector.chunks(), events, [metrics])
+        assert find_canaries(canaries, chain(stored, passed, files(cluster.folder.node(0).log))) == []

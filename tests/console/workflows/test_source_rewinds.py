@@ -3,22 +3,19 @@
 import asyncio
 
 import pytest
-from aiokafka import AIOKafkaProducer
 
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.models import AuditEvent
-from tests.kafka import starting_kafka
+from tests.kafka import send_records, starting_kafka
 from tests.provisioning.rows import make_healthy
 from tests.views import ViewEngine
 
 pytestmark = pytest.mark.django_db
 
 
-async def send(address, *kinds):
-    async with AIOKafkaProducer(bootstrap_servers=address) as producer:
-        for kind in kinds:
-            await producer.send_and_wait("payments", b'{"type": "%b"}' % kind, key=b"order-7")
+def send(address, *kinds):
+    asyncio.run(send_records(address, "payments", [f'{{"type": "{it}"}}' for it in kinds], key="order-7"))
 
 
 @pytest.mark.servers
@@ -37,7 +34,7 @@ def test_a_member_previews_what_a_source_repeats(orders, tmp_path, browser, api,
     options = {"webhook-networks": "127.0.0.1"}
     with starting_kafka() as find_kafka, ViewEngine(tmp_path).running(further_options=options) as engine:
         engine.serve(make_healthy(orders.row))
-        asyncio.run(send(address := find_kafka(), b"paid", b"paid", b"failed"))
+        send(address := find_kafka(), "paid", "paid", "failed")
         form = {"bootstrap_servers": address, "topics": "payments", "start": "earliest", "time_to_live_seconds": 600}
         form |= {"name_from": "data.type", "correlation_key": "key"}
         session.post(f"{url}/new?kind=messages", form | {"condition": 'data.type = "payed"'})
@@ -57,7 +54,7 @@ def test_a_member_previews_what_a_source_repeats(orders, tmp_path, browser, api,
         wait_for_source(taken_count=2, filtered_count=4)
         session.post(f"{source}/pause")
         session.post(rewind, {"preview_id": session.get(rewind).context["preview"]["preview_id"]})
-        asyncio.run(send(address, b"paid"))
+        send(address, "paid")
         assert "3 records left to read again" in session.get(url).text
 
         session.post(f"{source}/rewind", {"cancel": "yes"})
