@@ -211,6 +211,7 @@ def test_a_member_finds_yesterdays_value_and_restores_it(call, view, browser, al
     assert "THRESHOLD" not in str(list(AuditEvent.objects.values()))
     browser(alice).post(f"{view}/changes/{change['id']}/erase")
     assert [it["differences"] for it in call("list_changes", body={"name": "THRESHOLD"})["items"]] == [[]] * 4
+    assert "the values of 4 logged changes" in text_of(session, f"{view}/retention")
 
 
 def test_the_list_has_words_for_settings_and_leaves_a_variables_json_alone(call, view, browser, bob):
@@ -223,6 +224,14 @@ def test_the_list_has_words_for_settings_and_leaves_a_variables_json_alone(call,
     assert "Paused from no → to yes" in shown
     assert "Jobs per minute from not set → to 1" in shown
     assert "Value to true" in shown
+
+
+def test_the_list_says_what_it_means_that_a_secret_is_a_setting(call, view, browser, bob):
+    call("store_connector_secret", "REGION", {"value": "eu-central", "is_setting": True})
+
+    shown = strip_tags(text_of(browser(bob), f"{view}/changes?name=REGION"))
+
+    assert "Is a setting, and not masked" in shown
 
 
 def test_an_undo_says_that_it_takes_only_a_part_of_a_later_change_back(call, view, browser, bob):

@@ -285,6 +285,17 @@ def test_a_postponed_task_leaves_the_list_and_is_not_served(browser, cluster, ta
     assert second in ann.post(f"{tasks}/next?list=all").url
 
 
+@pytest.mark.parametrize(("year", "label"), [(2099, "Postponed until"), (2020, "Was postponed until")])
+def test_a_task_says_whether_it_is_still_postponed(browser, tasks, alice, view_engine, year, label):
+    key = view_engine.add_task()
+    view_engine.request("PATCH", f"/view/v1/tasks/{key}", json={"follow_up_at": f"{year}-01-10T00:00:00Z"})
+    view_engine.wait_for_view()
+
+    shown = browser(alice).get(f"{tasks}/{key}").text
+
+    assert f"<dt>{label}</dt>" in shown
+
+
 def test_a_handover_of_many_names_the_task_that_a_colleague_took_meanwhile(
     browser, cluster, tasks, sales, workers, view_engine
 ):

@@ -1,5 +1,6 @@
 """Immediate retries, moved timers, suspensions and paused job types, with a real engine behind the console."""
 
+import re
 from datetime import datetime, timedelta
 
 import pytest
@@ -90,6 +91,22 @@ def test_instances_are_suspended_and_resumed(view, view_engine, browser, bob):
     (stall,) = [it for it in client.get(f"{view}/attention").context["stalls"]["items"] if "resume_url" in it]
     confirm(client, stall["resume_url"])
     assert len(take(view_engine, "frozen")) == 2
+
+
+def test_a_message_that_is_kept_past_its_time_says_for_whom(view, view_engine, browser, bob):
+    client = browser(bob)
+    view_engine.deploy("unpaid")
+    key = view_engine.start("unpaid")
+    confirm(client, f"{view}/repairs/new/suspend?instance={key}")
+    for order, time_to_live in (("overdue", 1), ("early", 600_000)):
+        # The instance waits for another key now, but might wait for these after its resumption.
+        message = {"name": "paid", "correlationKey": order, "timeToLive": time_to_live}
+        view_engine.command("messages/publication", message)
+
+    shown = client.get(f"{view}/messages?state=buffered").text
+
+    labels = re.findall(r'<span class="quiet">(until|only for suspended or delayed instances)', shown)
+    assert labels == ["until", "only for suspended or delayed instances"]
 
 
 @pytest.mark.parametrize(("process", "limit", "expected"), [("free", {}, 2), ("slow", {"jobs_per_minute": "1"}, 1)])
