@@ -1,6 +1,7 @@
 """A node on a small disk of its own, which becomes full."""
 
 import time
+from contextlib import suppress
 
 import grpc
 import pytest
@@ -35,6 +36,12 @@ def refusal(call):
     return refused.value.details()
 
 
+def starts(node):
+    with suppress(grpc.RpcError):
+        return node.create()
+    return None
+
+
 def test_a_nearly_full_disk_rejects_new_work_but_lets_running_work_complete(node, disk):
     node.create()
     disk.fill(free_megabytes=20)
@@ -47,6 +54,18 @@ def test_a_nearly_full_disk_rejects_new_work_but_lets_running_work_complete(node
     disk.free()
     wait_for(node, "serving", "")
     assert {node.create()} == node.waiting_instances()
+
+
+def test_a_disk_that_has_barely_recovered_from_a_rejection_is_still_reported(node, disk):
+    disk.fill(free_megabytes=20)
+    wait_for(node, "serving", "disk_low")
+    refusal(node.create)
+
+    disk.fill(free_megabytes=40)
+    node.wait_until(lambda: starts(node))
+
+    assert node.status()["reason"] == "disk_low"
+    assert node.request("/readyz?warn=true")[0] == 300
 
 
 def test_a_nearly_full_disk_is_a_warning_for_a_probe_that_asks_for_warnings(node, disk):

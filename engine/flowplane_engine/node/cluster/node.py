@@ -436,7 +436,7 @@ class ClusterNode(Node):
             wall_ms=read_wall_ms(),
             has_view=self.serve_view is not None,
             tracing=self.tracing.current,
-            shortage=self.capacity.shortage or "",
+            shortage=self.capacity.reported_shortage or "",
             view=self.view_report,
             view_lag=self.view_lag.measure(),
             holes=self._server.holes if self._server else {},

@@ -85,7 +85,7 @@ class NodeStatus:
     async def _get_ready(self, query: Query) -> HttpResponse:
         if self._node.state != "serving":
             return json_response({"ready": False}, HTTPStatus.SERVICE_UNAVAILABLE)
-        if query.get("warn") == "true" and (shortage := self._node.capacity.shortage):
+        if query.get("warn") == "true" and (shortage := self._node.capacity.reported_shortage):
             # A kubelet counts this status as a success, and records a warning event that the control plane reads.
             return json_response({"ready": True, "reason": shortage}, HTTPStatus.MULTIPLE_CHOICES)
         return json_response({"ready": True})
@@ -120,7 +120,7 @@ class NodeStatus:
             "version": __version__,
             "format": node.format,
             "state": node.state,
-            "reason": node.problem or node.capacity.shortage or ("rebuilding" if is_copying else ""),
+            "reason": node.problem or node.capacity.reported_shortage or ("rebuilding" if is_copying else ""),
             "is_idle": node.idling.is_on,
             "data_loss": node.describe_loss(),
             "node_id": node.layout.cluster_node_id,

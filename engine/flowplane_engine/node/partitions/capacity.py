@@ -39,6 +39,12 @@ _MIN_GROWTH_BYTES: Final = 2048
 _OTHER_PROCESSES_BYTES: Final = 128 * _MEGABYTE
 # The memory for requests that are being read, and batches or blocks that are being written.
 _BUFFER_BYTES: Final = 16 * _MEGABYTE
+# A large request may cause a shortage that ends with its rejection, before anybody has looked. So a shortage is
+# reported for this long after a rejection, while the node stays within the margin of it.
+_REPORT_SECONDS: Final = 60.0
+_DISK_MARGIN_BYTES: Final = 16 * _MEGABYTE
+_MEMORY_MARGIN_BYTES: Final = 32 * _MEGABYTE
+_MAX_MARGIN_SHARE: Final = 0.05
 # Each `CDLL` creates a class, which only a garbage collection frees.
 _MALLOC_TRIM: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 
@@ -97,6 +103,8 @@ class Capacity:
         self._unchecked_bytes = 0
         self._shortage: Shortage | None = None
         self._next_check_at = 0.0
+        self._rejected_for: Shortage | None = None
+        self._reported_until = 0.0
         # Open from the start: a node may run out of file descriptors under a flood of connections.
         self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
         weakref.finalize(self, os.close, self._statistics)
@@ -120,6 +128,21 @@ class Capacity:
             self._shortage = self._find_shortage()
             self._next_check_at = now + _CHECK_SECONDS
         return self._shortage
+
+    @property
+    def reported_shortage(self) -> Shortage | None:
+        """The present shortage, or else one that has lately rejected work and would probably do so again."""
+        if (shortage := self.shortage) is not None or time.monotonic() >= self._reported_until:
+            return shortage
+        if self._rejected_for in (Shortage.DISK_LOW, Shortage.DISK_FULL):
+            return Shortage.DISK_LOW if self.disk.spare_bytes < _DISK_MARGIN_BYTES else None
+        margin = min(_MEMORY_MARGIN_BYTES, _MAX_MARGIN_SHARE * self.memory_limit_bytes)
+        return Shortage.MEMORY_LOW if self.memory_bytes + margin >= self._low_bytes else None
+
+    def note_rejection(self, shortage: Shortage) -> None:
+        """Remember that a client's command was rejected during this shortage."""
+        self._rejected_for = shortage
+        self._reported_until = time.monotonic() + _REPORT_SECONDS
 
     @property
     def max_growth(self) -> int:

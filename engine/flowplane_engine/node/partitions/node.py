@@ -244,7 +244,7 @@ class Node(ABC):
     @property
     def members(self) -> list[Member]:
         """The running nodes, by id."""
-        shortage = self.capacity.shortage or ""
+        shortage = self.capacity.reported_shortage or ""
         lag = self.view_lag.measure()
         return [
             Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.freeze.quiet_for)

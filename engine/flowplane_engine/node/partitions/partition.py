@@ -77,6 +77,9 @@ class CapacitySource(Protocol):
     def note_growth(self, size: int) -> None:
         """Count bytes added to the state."""
 
+    def note_rejection(self, shortage: Shortage) -> None:
+        """Remember that a client's command was rejected during this shortage."""
+
 
 @dataclass(slots=True)
 class Batch:
@@ -278,6 +281,7 @@ class Partition:
         shortage = self._capacity.shortage
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
+            self._capacity.note_rejection(shortage)
             raise Overloaded(shortage.message)
         if is_growing and self.cells.full_outboxes:
             self.counts.refusals += 1
@@ -312,6 +316,8 @@ class Partition:
         except CommandRejected as rejection:
             if rejection.code is RejectionCode.NO_ROOM:
                 self.counts.refusals += 1
+                if shortage is not None:
+                    self._capacity.note_rejection(shortage)
             else:
                 self.counts.rejections += 1
             raise

@@ -39,6 +39,9 @@ class CapacitySource:
     def note_growth(self, size):
         pass
 
+    def note_rejection(self, shortage):
+        pass
+
 
 class Harness:
     """Listens on a free port of this machine until the block ends."""

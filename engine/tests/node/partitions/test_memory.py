@@ -1,6 +1,7 @@
 """A node with a memory limit stops growing there, and continues when instances have ended."""
 
 import json
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -33,6 +34,18 @@ def test_new_instances_are_refused_until_others_have_ended(node):
         node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=key))
     node.wait_until(lambda: node.status()["reason"] == "")
     assert {node.create()} == node.waiting_instances()
+
+
+def test_a_shortage_that_ends_with_the_rejected_request_stays_in_the_status(tmp_path):
+    with NodeProcess(tmp_path / "data", "--memory-limit", "250", program=WITHOUT_PAGING) as node:
+        node.deploy()
+        with pytest.raises(grpc.RpcError, match="memory is nearly full"):
+            [node.create({"text": "x" * 2_000_000}) for _ in range(200)]
+
+        # By then the node has freed the request, and has measured its memory again.
+        time.sleep(1)
+
+        assert node.status()["reason"] == "memory_low"
 
 
 def test_a_process_that_starts_itself_stops_long_before_memory_is_short(node):
