@@ -39,14 +39,12 @@ class Duty(msgspec.Struct, frozen=True):
         due_at: the engine's time at which a problem is known to begin, unless a command prevents that.
         has_waits: instances or cases are running, and may turn out to wait for unusually long.
         has_senders: it has inbound webhooks or sender keys, whose callers may not wait for a slow wake.
-        newest_alert: the id of the newest open alert, or 0.
     """
 
     obstacle: Obstacle | None = None
     due_at: int | None = None
     has_waits: bool = False
     has_senders: bool = False
-    newest_alert: int = 0
 
 
 class Visit(NamedTuple):

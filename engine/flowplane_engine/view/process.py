@@ -269,7 +269,7 @@ class ViewProcess:
         await view.connectors.refresh()
         view.exports.note_progress()
         await self._replicator.confirm()
-        return msgspec.structs.replace(find_duty(view), newest_alert=view.alerts.evaluator.attention or 0)
+        return find_duty(view)
 
     def _report(self, view: View) -> Stored:
         follower = view.follower

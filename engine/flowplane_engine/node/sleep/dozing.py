@@ -343,11 +343,10 @@ class Dozer:
             with suppress(Unavailable, ChannelClosed, TimeoutError):
                 async with asyncio.timeout(_ASKING_SECONDS):
                     duty = msgspec.msgpack.decode(await self._child.call(ReadDuty(), 0), type=Duty)
-                    if not duty.obstacle and duty.newest_alert != (self._child.stored.attention or 0):
-                        # A dozing node's status repeats the view's last report, which must therefore have the alert.
-                        return Duty(Obstacle.ALERT, has_senders=duty.has_senders)
                     if not duty.obstacle:
                         await self._answers.renew()
+                        # A dozing node's status repeats the view's last report, and a quiet view reports rarely.
+                        await self._child.renew_report()
                     return duty
         return Duty(Obstacle.HISTORY)
 

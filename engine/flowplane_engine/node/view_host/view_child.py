@@ -208,6 +208,11 @@ class ViewChild:
             self.has_news.set()
         return reply
 
+    async def renew_report(self) -> None:
+        """Bring `stored` up to date. Raises `ChannelClosed`."""
+        if self._channel is not None:
+            await self._report_once(self._channel)
+
     def stop(self) -> None:
         """Make `run` return. The view's transactions are safe against this."""
         self.is_active = not self._node.layout.is_cluster

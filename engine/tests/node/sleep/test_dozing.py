@@ -107,6 +107,22 @@ def test_a_task_that_becomes_overdue_during_a_doze_opens_its_alert(tmp_path):
         node.wait_for_doze()
 
 
+def test_a_dozing_nodes_status_has_the_alert_that_opened_just_before(tmp_path):
+    with SleepyNode(tmp_path, "--view", "yes", "--alert-delay", "1") as node:
+        with node.client() as client:
+            for name in ("first", "second"):
+                client.deploy(process(start(), service_task("pay", "=missing"), end(), process_id=name))
+            client.start("first")
+            node.wait_until(lambda: node.status()["attention"])
+            first = node.status()["attention"]
+            client.start("second")
+        node.allow_dozing()
+
+        node.wait_for_doze()
+
+        assert node.status()["attention"] > first
+
+
 def test_a_view_that_starts_slowly_still_opens_the_alert(tmp_path):
     task = user_task("approve", native=True, schedule={"dueDate": '=now() + duration("PT25S")'})
     with SleepyNode(tmp_path, "--view", "yes", "--alert-delay", "1") as node:
