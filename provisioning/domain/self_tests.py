@@ -7,6 +7,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
+# The Java client gives up after 10 s.
+_SLOW_WAKE_SECONDS = 8.0
+
 
 class Check(StrEnum):
     """The checks, in the order in which they run."""
@@ -69,6 +72,14 @@ def judge(results: Iterable[CheckResult]) -> Outcome:
     if outcomes == {Outcome.WARNING}:
         return Outcome.WARNING
     return Outcome.FAILED
+
+
+def judge_wake(seconds: float) -> tuple[Outcome, str]:
+    """Return the outcome and the message for a wake that has taken this long."""
+    message = f"A client’s call has woken the sleeping cluster in {seconds:.1f} s."
+    if seconds > _SLOW_WAKE_SECONDS:
+        return Outcome.WARNING, f"{message} Some clients give up sooner, and must repeat their first call."
+    return Outcome.PASSED, message
 
 
 # Kubernetes and its storage drivers give the cause of a wait only as text.

@@ -17,7 +17,7 @@ from provisioning.backends.engine.node import Node, NodeStatus
 from provisioning.backends.engine.sample_client import CertificateRejected, SampleClient
 from provisioning.backends.kubernetes.chart_errors import ChartRefused
 from provisioning.domain.operator_notes import with_plain_notes
-from provisioning.domain.self_tests import Check, CheckResult, Outcome, advise, blame_start
+from provisioning.domain.self_tests import Check, CheckResult, Outcome, advise, blame_start, judge_wake
 from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle
 from provisioning.models import SelfTest
@@ -28,8 +28,6 @@ from tenants import tokens
 BRIEF_SECONDS = 30.0
 # A controller that undoes an apply needs a moment for that.
 DRIFT_SECONDS = 5.0
-# The Java client gives up after 10 s.
-SLOW_WAKE_SECONDS = 8.0
 _DOZE_SECONDS = 5
 
 Finding = tuple[Outcome, str]
@@ -253,11 +251,7 @@ class _Checks:
         began = time.monotonic()
         if not self._has_instance(self._instance_key):
             raise Permanent("The engine has lost an instance in its sleep.")
-        seconds = time.monotonic() - began
-        message = f"A client’s call has woken the sleeping cluster in {seconds:.1f} s."
-        if seconds > SLOW_WAKE_SECONDS:
-            return Outcome.WARNING, f"{message} Some clients give up sooner, and must repeat their first call."
-        return Outcome.PASSED, message
+        return judge_wake(time.monotonic() - began)
 
     def _fall_asleep(self, backend: CanSleep) -> None:
         if not backend.sleep(self._cluster.desired, fencing_token=TEST_TOKEN):

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from provisioning.backends.kubernetes.objects.values import value_at
-from provisioning.domain.self_tests import Check, CheckResult, advise, blame_start, judge
+from provisioning.domain.self_tests import Check, CheckResult, advise, blame_start, judge, judge_wake
 
 CHECKOUT = Path(__file__).parents[3]
 
@@ -42,6 +42,15 @@ def test_the_worst_check_decides(outcome, verdict):
 )
 def test_a_failed_start_is_blamed_on_its_cause(message, check):
     assert blame_start(message) == check
+
+
+@pytest.mark.parametrize(("seconds", "expected"), [(8.0, "passed"), (8.1, "warning")])
+def test_a_wake_of_over_eight_seconds_is_a_warning(seconds, expected):
+    outcome, message = judge_wake(seconds)
+
+    assert outcome == expected
+    assert f"in {seconds} s." in message
+    assert ("must repeat their first call" in message) == (expected == "warning")
 
 
 def test_every_advice_names_settings_that_exist():
