@@ -17,14 +17,13 @@ from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
 from provisioning.domain.enums import BackupState, OperationState
 from provisioning.domain.operator_notes import without_notes
-from provisioning.domain.sizing import GROWTH_ACTOR
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
 from provisioning.selectors.alerts import list_subscriptions_with_work
 from provisioning.selectors.maintenance import list_announced
 from provisioning.selectors.sanctions import query_unused
 from provisioning.selectors.service_notices import current_notices
-from tenants.actor import Actor, PrincipalKind
+from tenants.actor import Actor
 from tenants.joint_reads import read_together
 from tenants.roles import Permission
 from tenants.selectors import expiring_credentials
@@ -58,16 +57,12 @@ def _operations(actor: Actor) -> Iterator[Notification]:
     for operation in notices.notable_operations(actor, SHOWN_FOR):
         if operation.state == OperationState.FAILED:
             yield _describe_operation(operation, "has failed", "stops")
-        elif operation.state == OperationState.SUCCEEDED and _is_growth(operation):
+        elif operation.state == OperationState.SUCCEEDED and notices.is_growth(operation):
             yield _describe_operation(operation, "is complete. The cluster has grown by itself", "done")
         elif operation.state == OperationState.SUCCEEDED:
             yield _describe_operation(operation, "is complete", "done")
         elif operation.verdict is Verdict.NEEDS_YOU:
             yield _describe_operation(operation, "needs your action", "waits")
-
-
-def _is_growth(operation: OperationDetail) -> bool:
-    return operation.actor_kind == PrincipalKind.SYSTEM and operation.actor_label == GROWTH_ACTOR
 
 
 def _describe_operation(operation: OperationDetail, outcome: str, mark: str) -> Notification:
@@ -119,6 +114,13 @@ def _describe_departure(_actor: Actor, row: Any) -> Notification:
     return Notification(f"departure/{row.pk}", title, "waits", reverse("console:departures"), text, row.created_at)
 
 
+def _describe_blocked_growth(_actor: Actor, row: Any) -> Notification:
+    # Another obstacle is news, and so is the same one after the cluster has grown.
+    key = f"growth/{row.pk}/{row.size_id}/{row.expanded_disk_mib}/{sorted(row.growth_obstacles.items())}"
+    url = reverse("console:cluster_size", args=[row.pk])
+    return Notification(key, f"{row.name} cannot grow", "waits", url, " ".join(row.growth_warnings))
+
+
 # These need one query each, and share a statement, because every page asks for its notifications.
 _JOINT_SOURCES: tuple[
     tuple[Callable[[Actor], QuerySet[Any]], Callable[[Actor, Any], Notification], Permission], ...
@@ -126,6 +128,7 @@ _JOINT_SOURCES: tuple[
     (_query_last_departure, _describe_departure, Permission.MEMBERS_WRITE),
     (query_unaccepted_rules, billing.describe_new_terms, Permission.PLAN_WRITE),
     (query_unused, billing.describe_unused, Permission.CLUSTERS_READ),
+    (notices.query_blocked_growth, _describe_blocked_growth, Permission.CLUSTERS_READ),
 )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import Any
 
-from django.db.models import Case, F, OuterRef, Q, Subquery, When
+from django.db.models import Case, F, OuterRef, Q, QuerySet, Subquery, When
 from django.db.models.functions import Now
 
 from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind, OperationState
@@ -19,6 +19,7 @@ from tenants.roles import Permission
 
 # The most of each kind.
 LIMIT = 10
+_BY_GROWTH = {"actor_kind": PrincipalKind.SYSTEM, "actor_label": GROWTH_ACTOR}
 
 
 def clusters_with_alerts(actor: Actor) -> list[Cluster]:
@@ -28,6 +29,18 @@ def clusters_with_alerts(actor: Actor) -> list[Cluster]:
     return list(rows.filter(lifecycle=Lifecycle.RUNNING, attention__gt=0).order_by("name")[:LIMIT])
 
 
+def query_blocked_growth(actor: Actor) -> QuerySet[Cluster]:
+    """Select the running clusters that need more disk or memory, and do not get it."""
+    actor.require(Permission.CLUSTERS_READ)
+    rows = Cluster.objects.for_actor(actor).named().filter(lifecycle=Lifecycle.RUNNING)
+    return rows.exclude(growth_obstacles={}).order_by("name")[:LIMIT]
+
+
+def is_growth(operation: OperationDetail) -> bool:
+    """Return whether an automatic growth has requested the operation."""
+    return all(getattr(operation, name) == value for name, value in _BY_GROWTH.items())
+
+
 def notable_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
     """Return the open operations whose last attempt ended in an error, recent failures, and the actor's successes.
 
@@ -35,11 +48,10 @@ def notable_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
     It leaves out the failures that `failed_backups` has, and successful updates, which complete at once.
     """
     is_recent, is_own = Q(finished_at__gt=Now() - span), Q(actor_kind=actor.kind, actor_label=actor.label)
-    is_growth = Q(actor_kind=PrincipalKind.SYSTEM, actor_label=GROWTH_ACTOR)
     kinds = (
         Q(state__in=OPEN_STATES) & ~Q(error_code=""),
         Q(is_recent, state=OperationState.FAILED, cluster__drill_of=None) & ~Q(kind=OperationKind.BACK_UP),
-        Q(is_recent, is_own | is_growth, state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
+        Q(is_recent, is_own | Q(**_BY_GROWTH), state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
     )
     rows = Operation.objects.for_actor(actor).order_by("-created_at").values("pk")
     first, *others = (rows.filter(kind)[:LIMIT] for kind in kinds)

@@ -140,3 +140,28 @@ def test_everybody_hears_of_an_automatic_growth(browser, bob, healthy):
     Operation.objects.update(kind="expand_disk", changes={"disk_mib": [1024, 2048]}, finished_at=Now(), **by_itself)
 
     assert titles(browser(bob)) == ["orders: “Expand disk” is complete. The cluster has grown by itself"]
+
+
+def test_a_cluster_that_cannot_grow_is_named_until_it_can(browser, bob, charlie, healthy):
+    Cluster.objects.update(growth_obstacles={"disk": "ceiling"})
+    shown = text_of(browser(bob), page("notifications"))
+    assert "orders cannot grow" in shown
+    assert "needs more disk, but its ceiling allows no more" in shown
+    assert page("cluster_size", healthy.pk) in shown
+    assert titles(browser(charlie)) == []
+
+    Cluster.objects.update(growth_obstacles={})
+
+    assert titles(browser(bob)) == []
+
+
+@pytest.mark.parametrize("change", [{"growth_obstacles": {"disk": "plan"}}, {"expanded_disk_mib": 4096}])
+def test_a_later_obstacle_to_growth_is_unread_again(browser, bob, healthy, change):
+    session = browser(bob)
+    Cluster.objects.update(growth_obstacles={"disk": "ceiling"})
+    session.post(page("notifications_read"), shown_in(session))
+    assert titles(session, only_unread=True) == []
+
+    Cluster.objects.update(**change)
+
+    assert titles(session, only_unread=True) == ["orders cannot grow"]
