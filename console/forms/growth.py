@@ -11,12 +11,19 @@ from console.forms.changes import ChoiceForm
 from provisioning.domain.sizing import GROWTH_PERCENT, MAX_DISK_GIB, MIB_PER_GIB
 
 _THRESHOLD = f"{GROWTH_PERCENT}\N{NO-BREAK SPACE}%"
+_BEYOND_PLAN = ", beyond your plan"
+_NO_LARGER_SIZE = "No available size with this cluster’s layout has more memory. An operator can add one."
 
 
-def disk_choices(disk_mib: int, current_gib: int = 0) -> list[tuple[str, str]]:
-    """Return the powers of two above a disk, and a current choice that the API may have made."""
+def disk_choices(disk_mib: int, allowed_gib: int, current_gib: int = 0) -> list[tuple[str, str]]:
+    """Return the powers of two above a disk, and a current choice that the API may have made.
+
+    Those for which the plan has no room are marked.
+    """
     larger = {2**power for power in range(MAX_DISK_GIB.bit_length()) if 2**power * MIB_PER_GIB > disk_mib}
-    return [(str(gib), f"{gib:,} GiB") for gib in sorted({*larger, current_gib}) if gib]
+    fitting_gib = max(allowed_gib, disk_mib // MIB_PER_GIB)
+    offered = sorted({*larger, current_gib} - {0})
+    return [(str(gib), f"{gib:,} GiB{_BEYOND_PLAN if gib > fitting_gib else ''}") for gib in offered]
 
 
 class DiskForm(ChoiceForm):
@@ -47,11 +54,15 @@ class CeilingsForm(ChoiceForm):
         help_text=f"The cluster gets the next size when its memory stays {_THRESHOLD} full. Its nodes restart.",
     )
 
-    def __init__(self, *args: Any, sizes: Iterable[Any], beyond_plan: Iterable[str], **kwargs: Any) -> None:
+    def __init__(
+        self, *args: Any, sizes: Iterable[Any], beyond_plan: Iterable[str], has_larger_size: bool, **kwargs: Any
+    ) -> None:
         super().__init__(*args, **kwargs)
         field = self.fields["max_size"]
         assert isinstance(field, forms.ChoiceField)
         named = {size.slug: f"{size.name} ({size.memory_mib:,} MiB of memory)" for size in sizes}
         for slug in beyond_plan:
-            named[slug] += ", beyond your plan"
+            named[slug] += _BEYOND_PLAN
         field.choices = [("", "Do not grow"), *named.items()]
+        if not has_larger_size:
+            field.help_text = _NO_LARGER_SIZE

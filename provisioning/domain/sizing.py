@@ -34,6 +34,7 @@ class Obstacle(StrEnum):
     """Why a cluster that needs more does not get it."""
 
     CEILING = auto()
+    CATALOGUE = auto()
     PLAN = auto()
     BUDGET = auto()
     PAYMENT = auto()
@@ -43,6 +44,7 @@ class Obstacle(StrEnum):
 
 _EXPLANATIONS: dict[str, str] = {
     Obstacle.CEILING: "its ceiling allows no more. Raise the ceiling",
+    Obstacle.CATALOGUE: "no available size with its layout has more. Ask an operator for one, and raise the ceiling",
     Obstacle.PLAN: "the plan has no room for more. Shrink or delete another cluster, or choose a larger plan",
     Obstacle.BUDGET: "this month’s budget is used up. Raise the budget, or enlarge the cluster yourself",
     Obstacle.PAYMENT: "the organization may not raise its costs at present. Enlarge the cluster yourself to see why",

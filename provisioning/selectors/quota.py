@@ -15,6 +15,7 @@ from billing import entitlements
 from billing.entitlements import Capacity
 from billing.plans import PlanTerms
 from provisioning.domain.enums import OPEN_STATES, OperationKind
+from provisioning.domain.sizing import MIB_PER_GIB, default_max_disk_gib
 from provisioning.errors import NoCapacity, ResizeFailed
 from provisioning.models import Cluster, Operation, Size
 from provisioning.models.clusters import DISK_MIB
@@ -77,6 +78,15 @@ def read_requested_mib(row: Cluster) -> int:
     """Return the expanded disk that a cluster has or is about to get, or 0."""
     sizes: list[int] = [row.expanded_disk_mib, *_select_expected_disks(row.pk)[:1]]
     return max(sizes)
+
+
+def find_largest_disk_gib(row: Cluster) -> int:
+    """Return the largest disk that the plan has room for on each of a cluster's nodes. It may have more already."""
+    quota = measure_quota(row.organization_id, entitlements.plan_of(row.organization_id)).disk
+    if quota.limit_mib is None:
+        return default_max_disk_gib(row.size.disk_mib)
+    own_mib = max(row.size.sum_disks_mib(read_requested_mib(row)), row.uneven_disks_mib)
+    return (own_mib + quota.limit_mib - quota.used_mib) // row.size.nodes // MIB_PER_GIB
 
 
 def select_claimed_disks() -> Greatest:

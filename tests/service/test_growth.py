@@ -6,7 +6,7 @@ import pytest
 from django.core import mail
 
 from billing.models import Budget, LimitException, Payer, Plan
-from provisioning.models import Cluster, ClusterReading
+from provisioning.models import Cluster, ClusterReading, Size
 from provisioning.services.cluster import automatic_growth
 from tests.console.pages import text_of
 
@@ -81,6 +81,37 @@ def test_the_console_marks_the_ceilings_for_which_the_plan_has_no_room(browser, 
     _, smallest, *_, largest = (label for _, label in form.fields["max_size"].choices)
 
     assert ["beyond your plan" in it for it in (smallest, largest)] == [False, True]
+
+
+@pytest.mark.parametrize(("limit_mib", "largest_gib"), [(5120, 4), (None, 64)])
+@pytest.mark.parametrize(("name", "field"), [("expand-disk", "disk_gib"), ("growth", "max_disk_gib")])
+def test_the_console_marks_the_disks_for_which_the_plan_has_no_room(
+    market, browser, ada, cluster, send, name, field, limit_mib, largest_gib
+):
+    market.create(ada, "micro", name="second")
+    Plan.objects.update(max_disk_mib=limit_mib)
+
+    form = browser(ada).get(f"/clusters/{cluster.pk}/{name}").context["form"]
+
+    unmarked = [int(gib) for gib, label in form.fields[field].choices if "beyond your plan" not in label]
+    assert max(unmarked) == largest_gib
+    assert "cost" in send("/expand-disk?dry_run=true", disk_gib=largest_gib)
+    assert "Your plan" in str(send("/expand-disk?dry_run=true", disk_gib=largest_gib + 1))
+
+
+@pytest.mark.parametrize(("has_larger", "advice"), [(True, "Raise the ceiling"), (False, "Ask an operator")])
+def test_a_team_is_told_to_raise_its_ceiling_only_if_there_is_a_larger_size(
+    market, browser, ada, cluster, has_larger, advice
+):
+    Size.objects.exclude(pk="micro").update(is_offered=has_larger)
+    Cluster.objects.filter(pk=cluster.pk).update(max_size="micro")
+    nodes = [{"memory_percent": 90, "lasting_memory_percent": 90}]
+    ClusterReading.objects.create(cluster=cluster, read_at=market.now, fill_percent=90, nodes=nodes)
+
+    automatic_growth.grow_due()
+
+    assert advice in text_of(browser(ada), f"/clusters/{cluster.pk}/size")
+    assert ("An operator can add one" in text_of(browser(ada), f"/clusters/{cluster.pk}/growth")) is not has_larger
 
 
 def test_the_console_shows_the_highest_price_and_saves_the_ceilings(browser, ada, cluster):

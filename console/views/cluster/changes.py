@@ -42,6 +42,7 @@ from provisioning.selectors import ClusterDetail
 from provisioning.selectors.costs import estimate_ceilings, size_offers
 from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.selectors.options import sizes_with_more_memory
+from provisioning.selectors.quota import find_largest_disk_gib
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -165,14 +166,20 @@ def _archive_days(detail: ClusterDetail) -> dict[str, Any]:
     return {"archive_days": detail.row.archive_days or policy.DEFAULT_ARCHIVE_DAYS}
 
 
+def _disks(detail: ClusterDetail, current_gib: int = 0) -> Iterable[tuple[str, str]]:
+    return disk_choices(detail.row.disk_mib, find_largest_disk_gib(detail.row), current_gib)
+
+
 def _disk_ceilings(detail: ClusterDetail) -> Iterable[tuple[str, str]]:
-    return [("0", "Do not grow"), *disk_choices(detail.row.disk_mib, detail.row.max_disk_gib)]
+    return [("0", "Do not grow"), *_disks(detail, detail.row.max_disk_gib)]
 
 
 def _size_ceilings(actor: Actor, detail: ClusterDetail) -> dict[str, Any]:
-    sizes = [size for size in (*sizes_with_more_memory(detail.row), detail.row.max_size) if size]
+    larger = sizes_with_more_memory(detail.row)
+    sizes = [size for size in (*larger, detail.row.max_size) if size]
     offers = size_offers(actor, sizes, detail.row).by_size
-    return {"sizes": sizes, "beyond_plan": [slug for slug, offer in offers.items() if offer.exceeds]}
+    beyond_plan = [slug for slug, offer in offers.items() if offer.exceeds]
+    return {"sizes": sizes, "beyond_plan": beyond_plan, "has_larger_size": bool(larger)}
 
 
 def _current_ceilings(detail: ClusterDetail) -> dict[str, Any]:
@@ -191,7 +198,7 @@ CHOICES = {
         "Expand disk", "Expand disk",
         "Each node gets a larger disk while it serves. The history may use a quarter of it.",
         Change.EXPAND_DISK, services.expand_disk,
-        form=DiskForm, choices=lambda detail: disk_choices(detail.row.disk_mib),
+        form=DiskForm, choices=_disks,
         empty_message="This cluster has the largest disk already.",
     ),
     "growth": ChoicePage(

@@ -15,7 +15,6 @@ from django.db import transaction
 from django.db.models import F, Q
 from django.db.models.functions import Now
 
-from billing import entitlements
 from billing.errors import ApprovalRequired, CardRequired, InArrears, LimitReached, TermsNotAccepted
 from billing.pricing.periods import Period
 from billing.selectors.budgets import list_armed_budgets
@@ -31,7 +30,7 @@ from provisioning.policy import Change
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors.costs import estimate_sizes
 from provisioning.selectors.options import sizes_with_more_memory
-from provisioning.selectors.quota import measure_quota, read_requested_mib
+from provisioning.selectors.quota import find_largest_disk_gib
 from provisioning.services import stale_database
 from provisioning.services.changes import apply_change
 from provisioning.services.cluster.automatic_restarts import PARALLEL_RESTARTS
@@ -158,14 +157,8 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
     disk_gib = sizing.choose_disk_gib(row.disk_mib, percent, row.max_disk_gib)
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.CEILING
-    quota = measure_quota(row.organization_id, entitlements.plan_of(row.organization_id)).disk
-    if quota.limit_mib is not None:
-        # A smaller step is better than none.
-        own_mib = max(row.size.sum_disks_mib(read_requested_mib(row)), row.uneven_disks_mib)
-        fitting_mib = (own_mib + quota.limit_mib - quota.used_mib) // row.size.nodes
-        disk_gib = min(disk_gib, fitting_mib // MIB_PER_GIB)
-    else:
-        disk_gib = min(disk_gib, sizing.default_max_disk_gib(row.size.disk_mib))
+    # A smaller step is better than none.
+    disk_gib = min(disk_gib, find_largest_disk_gib(row))
     if disk_gib * MIB_PER_GIB <= row.disk_mib:
         return Obstacle.PLAN
     expand_disk(actor=_actor_for(row), cluster_id=row.pk, disk_gib=disk_gib)
@@ -173,21 +166,18 @@ def _request_disk(row: Cluster, percent: int) -> Obstacle | None:
 
 
 def _request_memory(row: Cluster) -> Obstacle | None:
-    size = _choose_size(row)
+    larger = sizes_with_more_memory(row)
+    size = _choose_size(row, larger)
     if size is None:
-        return Obstacle.CEILING
+        return Obstacle.CEILING if larger else Obstacle.CATALOGUE
     apply_change(_actor_for(row), row.pk, None, Change.RESIZE, lambda locked: _validate_growth(locked, size))
     return None
 
 
-def _choose_size(row: Cluster) -> Size | None:
-    """Return the cheapest size with more memory that exceeds the ceilings in nothing, including their price."""
+def _choose_size(row: Cluster, larger: list[Size]) -> Size | None:
+    """Return the cheapest of these sizes that exceeds the ceilings in nothing, including their price."""
     largest = row.largest_size
-    sizes = [
-        size
-        for size in sizes_with_more_memory(row)
-        if size.memory_mib <= largest.memory_mib and size.disk_mib <= row.largest_disk_mib
-    ]
+    sizes = [size for size in larger if size.memory_mib <= largest.memory_mib and size.disk_mib <= row.largest_disk_mib]
     if not sizes:
         return None
     prices = estimate_sizes(row, [*sizes, largest])

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from pathlib import Path
 
 import pytest
@@ -46,6 +47,13 @@ def test_sizes_are_consistent() -> None:
         assert size.heap_mib < size.memory_mib
         assert size.replication_factor <= size.nodes
         assert size.partitions >= 1
+
+
+def test_the_smallest_size_of_each_layout_can_get_more_memory() -> None:
+    memories = defaultdict(set)
+    for size in SIZES:
+        memories[size.nodes, size.partitions, size.replication_factor, size.cells].add(size.memory_mib)
+    assert [layout for layout, found in memories.items() if len(found) == 1] == []
 
 
 def test_the_documented_role_reads_the_log_of_every_node_of_a_built_in_size() -> None:
