@@ -317,7 +317,8 @@ class Cluster(OwnedByOrganization):
     stored_health = models.JSONField(null=True, editable=False, db_column="health")
     # A connection would wake it. Triggers reset this and the next column when it stops running.
     is_asleep = models.BooleanField(default=False, db_default=False, editable=False)
-    # Its first sleep since its last use. No running time is billed meanwhile, even while it is awake.
+    # Its first sleep since its last use, or a later rollout or resize. While this is set, no running time is billed,
+    # even if it is awake.
     asleep_since = models.DateTimeField(null=True, editable=False)
     # Its data was the same between these times, and it slept at the second. That stays true after a wake or a loss.
     unchanged_since = models.DateTimeField(null=True, editable=False)

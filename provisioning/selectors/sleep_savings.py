@@ -7,7 +7,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
+from django.db.models import Max
+
 from billing.enums import Meter
+from billing.models import UsageSpan
 from billing.pricing.periods import Period
 from billing.pricing.usage import Usage
 from billing.selectors.forecast import price_further_usage
@@ -49,6 +52,16 @@ def find_sleep_saving(actor: Actor, period: Period, until: datetime) -> SleepSav
     if not slept:
         return None
     return SleepSaving(by_name.most_common(), price_further_usage(actor.organization, period, slept, until=until))
+
+
+def find_end_of_billing(row: Cluster) -> datetime | None:
+    """Return since when a sleeper has paid for no running time. One query.
+
+    Only the bill knows that, because a restore, an upgrade or a resize moves `asleep_since`.
+    """
+    spans = UsageSpan.objects.for_organization(row.organization_id).filter(resource=row.pk, meter=Meter.RUNNING_TIME)
+    until: datetime | None = spans.aggregate(until=Max("until"))["until"]
+    return until or row.asleep_since
 
 
 def list_sleepers(actor: Actor) -> set[UUID]:

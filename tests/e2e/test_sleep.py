@@ -117,7 +117,7 @@ def test_lists_scrapes_and_the_finder_leave_it_asleep_and_a_workflow_page_wakes_
 
     wait_until(is_sleep_restorable, "The restorable range")
     assert "(asleep)" in customer.page(sleeper.path)
-    assert "Asleep." in customer.page(f"{sleeper.path}/view/capacity")
+    assert "No running time has been billed" in customer.page(f"{sleeper.path}/view/capacity")
     assert "No answer" not in customer.page(f"{sleeper.path}/view/summary")
     assert "is asleep" in customer.page(f"{sleeper.path}/view/find?q=hooked")
     assert 'state{state="asleep"} 1' in customer.page(f"/api/v1{sleeper.path}/view/metrics")

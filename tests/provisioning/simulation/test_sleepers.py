@@ -3,6 +3,7 @@
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from django.template.loader import render_to_string
 
 from billing.models import InstanceGap, UsageSpan
 from provisioning import reconciler, services
@@ -74,6 +75,29 @@ def test_each_operation_wakes_a_sleeper_and_succeeds(world, judge):
             assert judge.send_at_rest(name).state == "succeeded"
             let_sleep(world)
             assert world.row.is_asleep
+
+
+@pytest.mark.parametrize("name", ["restore_backup", "upgrade", "resize"])
+def test_an_operation_changes_neither_a_sleepers_bill_nor_the_time_that_the_console_shows(world, judge, name):
+    judge.send_at_rest("back_up")
+    let_sleep(world)
+    spans = UsageSpan.objects.filter(resource=world.cluster_id, meter="running_time")
+    # The triggers follow the real clock, and not the simulated one.
+    slept_at = datetime.now(UTC).replace(microsecond=0) - timedelta(hours=10)
+    Cluster.objects.update(asleep_since=slept_at)
+    spans.delete()
+    ended = {"since": slept_at - timedelta(hours=1), "until": slept_at}
+    spans.create(
+        organization_id=world.row.organization_id, resource_id=world.cluster_id, meter="running_time", level=1, **ended
+    )
+    shown = render_to_string("console/sleep/why_awake.html", {"cluster": world.shown})
+    assert "No running time has been billed since" in shown
+
+    judge.send_at_rest(name)
+    let_sleep(world)
+
+    assert list(spans.values("since", "until")) == [ended]
+    assert render_to_string("console/sleep/why_awake.html", {"cluster": world.shown}) == shown
 
 
 def test_a_sleeper_is_suspended_without_a_wake_and_stays_so(world, judge):
