@@ -24,13 +24,14 @@ from tenants.actor import Actor
 
 @dataclass(frozen=True, slots=True)
 class CostChange:
-    """What a cluster adds to its organization's month, before and after a change, and at its ceilings."""
+    """What a cluster adds to its organization's month, before and after a change, at its ceilings, and asleep."""
 
     prices: CurrentPrices
     before: int
     after: int
     runs_afterwards: bool
     highest: int | None = None
+    asleep: int | None = None
     has_other_clusters: bool = False
 
     @property
@@ -112,10 +113,15 @@ def load_footprint(cluster_id: UUID) -> Footprint | None:
 
 
 def estimate_change(
-    row: Cluster, before: Footprint | None, after: Footprint | None, *, sets_ceiling: bool = False
+    row: Cluster, before: Footprint | None, after: Footprint | None, *, sets_range: bool = False, sleeps: bool = False
 ) -> CostChange | None:
-    """Return the cost of a cluster's change. None if it changes nothing that is charged, or there are no prices."""
-    if (before == after and not sets_ceiling) or (prices := load_current_prices(row.organization_id)) is None:
+    """Return the cost of a cluster's change. None if it changes nothing that is charged, or there are no prices.
+
+    Args:
+        sets_range: the change lets the cost rise or fall later, by a ceiling or by sleep.
+        sleeps: afterwards, the cluster sleeps when it is unused.
+    """
+    if (before == after and not sets_range) or (prices := load_current_prices(row.organization_id)) is None:
         return None
     others = _load_others(row.organization_id, row.pk)
     amounts = prices.estimate_month(before, others), prices.estimate_month(after, others)
@@ -126,11 +132,15 @@ def estimate_change(
         highest = prices.estimate_month(
             replace(at_ceilings, disk_mib=max(at_ceilings.disk_mib, after.disk_mib)), others
         )
+    asleep = None
+    if sleeps and after is not None and after.is_running:
+        asleep = prices.estimate_month(replace(after, is_running=False), others)
     return CostChange(
         prices,
         *amounts,
         runs_afterwards=bool(after and after.is_running),
         highest=highest,
+        asleep=asleep,
         has_other_clusters=bool(others),
     )
 
@@ -138,7 +148,8 @@ def estimate_change(
 def estimate_ceilings(row: Cluster) -> CostChange | None:
     """Return the cost of a cluster as it is, and at the ceilings that it has. None without ceilings or prices."""
     footprint = load_footprint(row.pk)
-    return estimate_change(row, footprint, footprint, sets_ceiling=bool(row.max_disk_gib or row.max_size_id))
+    has_ceiling = bool(row.max_disk_gib or row.max_size_id)
+    return estimate_change(row, footprint, footprint, sets_range=has_ceiling, sleeps=row.saves_by_sleep)
 
 
 def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:

@@ -113,6 +113,14 @@ def test_a_preview_uses_the_words_of_the_manual():
     assert lines[:2] == ["  timeline: 0 -> 2", f"  restored backup: {ID}"]
 
 
+def test_a_preview_shows_what_a_month_asleep_costs():
+    cost = {"currency": "EUR", "monthly_before": 5120, "monthly_after": 5120, "monthly_asleep": 10, "on_top": []}
+
+    lines = list(format_preview(make_preview({}) | {"cost": cost}))
+
+    assert re.fullmatch(r"Monthly cost while asleep: \D*0\.10\D*", lines[1])
+
+
 @pytest.mark.parametrize(("status", "printed"), [(200, "ours"), (403, "-")])
 def test_taking_a_backup_prints_its_id(flowctl, server, status, printed):
     changes = {"backup": [None, 7]}

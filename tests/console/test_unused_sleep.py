@@ -124,6 +124,29 @@ def test_a_preview_says_what_the_end_of_sleep_costs(program, sleeper, change):
     assert "€51.10" in preview["warnings"][0]
 
 
+@pytest.mark.parametrize(("lacks_waker", "amounts"), [(False, (730 * 7, 0)), (True, None)])
+def test_a_preview_says_what_sleep_would_cost(program, orders, lacks_waker, amounts):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)])
+    make_healthy(orders.row)
+    use_system_role()
+    Region.objects.update(lacks_waker=lacks_waker)
+    url = f"/api/v1/clusters/{orders.row.pk}?dry_run=true"
+
+    cost = program.patch(url, {"sleeps_when_unused": True}, format="json").json()["cost"]
+
+    assert (cost and (cost["monthly_after"], cost["monthly_asleep"])) == amounts
+
+
+@pytest.mark.parametrize("sleeps", [True, False])
+def test_the_preview_of_a_creation_has_a_month_asleep_only_for_a_sleeper(browser, alice, orders, sleeps):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)])
+    form = NEW | {"release": f"stable/{orders.row.release_id}", "sleeps_when_unused": sleeps}
+
+    preview = browser(alice).post(page("cluster_preview"), form).text
+
+    assert ("A month asleep" in preview) == sleeps
+
+
 @pytest.mark.parametrize(("size", "ends_sleep"), [("resilient", True), ("small-plus", False)])
 def test_a_resize_ends_sleep_only_with_more_nodes(alice, sleeper, size, ends_sleep):
     preview = services.preview(services.resize_cluster, actor=alice.actor, cluster_id=sleeper.pk, size=size)
@@ -179,6 +202,14 @@ def test_a_task_worker_gets_a_link_to_a_sleepers_tasks(browser, acorn, sleeper):
 
 def test_a_sleepers_node_is_shown_as_asleep(browser, alice, sleeper):
     assert '<span class="state">Asleep</span>' in browser(alice).get(page("cluster_nodes", sleeper.pk)).text
+
+
+def test_the_overview_explains_a_sleep_once(browser, alice, sleeper):
+    session = browser(alice)
+
+    parts = [session.get(page(name, sleeper.pk)).text for name in ("view_overview", "view_capacity")]
+
+    assert "".join(parts).lower().count("asleep") == 1
 
 
 def test_a_sleepers_monthly_price_says_when_it_applies(browser, alice, sleeper):

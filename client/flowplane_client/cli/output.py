@@ -122,6 +122,8 @@ def format_preview(preview: dict[str, Any]) -> Iterator[str]:
         yield f"Monthly cost without tax: {before} -> {after}{', plus usage' if cost['on_top'] else ''}"
         if (highest := cost.get("monthly_highest")) is not None:
             yield f"Monthly cost at its ceilings: {format_money(highest, cost['currency'])}"
+        if (asleep := cost.get("monthly_asleep")) is not None:
+            yield f"Monthly cost while asleep: {format_money(asleep, cost['currency'])}"
     if preview["interrupts_engine"]:
         yield "Downtime: clients are disconnected."
     yield preview["waits_for"]

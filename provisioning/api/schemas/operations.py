@@ -146,6 +146,9 @@ class CostSchema(ResponseSchema):
     monthly_highest = serializers.IntegerField(
         source="highest", allow_null=True, help_text="Once it has grown to its ceilings. Null if it has none."
     )
+    monthly_asleep = serializers.IntegerField(
+        source="asleep", allow_null=True, help_text="If it sleeps all month. Null unless it sleeps when it is unused."
+    )
     on_top = PriceRuleSchema(many=True, help_text="What is billed by use, in addition.")
 
 

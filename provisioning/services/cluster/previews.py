@@ -25,7 +25,7 @@ from provisioning.policy.kinds import declaration_of
 from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
 from provisioning.services.backups import delete_backup
 from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels, warn_of_room
-from provisioning.services.cluster.sleep_warnings import describe_end_of_sleep, warn_of_sleep
+from provisioning.services.cluster.sleep_warnings import describe_end_of_sleep, warn_of_sleep, will_sleep
 from provisioning.services.cluster.undo import (
     DRILL_UNDO_TEXT,
     describe_undo,
@@ -122,7 +122,6 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
         kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
     )
     losses = find_losses(operation, steps)
-    sets_ceiling = any(name in operation.changes for name in CEILINGS)
     can_undo = is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release)
     if can_undo and losses.backups:
         can_undo, how_to_undo = False, "You can change the settings back, but that brings back no deleted backup."
@@ -130,7 +129,9 @@ def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
     end_of_sleep = describe_end_of_sleep(operation) if footprint else ""
     if before and end_of_sleep:
         before = replace(before, is_running=False)
-    cost = estimate_change(operation.cluster, before, footprint, sets_ceiling=sets_ceiling)
+    sleeps = not end_of_sleep and will_sleep(operation)
+    sets_range = any(name in operation.changes for name in CEILINGS) or (sleeps and asks_for_sleep)
+    cost = estimate_change(operation.cluster, before, footprint, sets_range=sets_range, sleeps=sleeps)
     return Preview(
         steps=steps,
         changes=_without_unsaved_backup(operation.changes),

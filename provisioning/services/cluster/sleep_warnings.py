@@ -15,6 +15,11 @@ _ENDS_WITH_SENDERS = (
 )
 
 
+def will_sleep(operation: Operation) -> bool:
+    """Return whether a cluster sleeps when it is unused, after a previewed change."""
+    return operation.cluster.sleeps_when_unused and _in_target_region(operation).saves_by_sleep
+
+
 def describe_end_of_sleep(operation: Operation) -> str:
     """Say that a previewed change ends a cluster's sleep, or return "". The change must be rolled back already."""
     row = operation.cluster
