@@ -79,6 +79,7 @@ from flowplane_engine.core.tasks import user_tasks
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits import kept_messages
+from flowplane_engine.core.waits.backlogs import raise_expiry_incident
 from flowplane_engine.core.waits.catching import EventCatcher
 from flowplane_engine.core.waits.conditions import Conditions
 from flowplane_engine.core.waits.kept_arrivals import take_room_report
@@ -360,6 +361,8 @@ class Engine:
                 add_marks(self._tokens, [(request.slot, request.time)])
             case requests.ReportDrop():
                 stop_for_dropped_event(self._tokens, self._catcher.turns, request.key)
+            case requests.ReportExpiry():
+                raise_expiry_incident(self._tokens, request.key)
             case requests.FailSubscription():
                 fail_subscription(self._tokens, request.key)
             case requests.DeliverMessage():

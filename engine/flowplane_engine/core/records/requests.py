@@ -348,6 +348,12 @@ class ReportDrop(_Request, tag=42):
     key: int
 
 
+class ReportExpiry(_Request, tag=51):
+    """A message in this subscription's backlog has expired. It needs format 7."""
+
+    key: int
+
+
 class EraseCopies(_Request, tag=43):
     """The sender has erased these messages, so no suspended tree may keep them."""
 
@@ -382,6 +388,7 @@ PartitionRequest: TypeAlias = (
     | MarkFull
     | MarkKey
     | ReportDrop
+    | ReportExpiry
     | EraseCopies
     | DeliverMessage
     | ReturnMessage

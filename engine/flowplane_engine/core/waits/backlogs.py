@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.partitioning import partition_of_key
-from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed, IncidentReason, Step
+from flowplane_engine.core.records.requests import ReportExpiry, Subscribe
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
+from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 
@@ -21,14 +23,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.records.requests import Subscribe
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.core.tables.instances import MessageSubscription
     from flowplane_engine.core.tables.message_buffer import Message
+    from flowplane_engine.core.tables.topics import Topic
 
 MESSAGES_AT_ONCE = 1000
 # A backlog that is being delivered is assumed to end within this time.
-_MIN_QUEUED_MS: Final = 60_000
+MIN_QUEUED_MS: Final = 60_000
 
 
 @dataclass(slots=True)
@@ -55,6 +56,8 @@ class Backlogs:
         self._state = tokens.state
         # By partition: the number of the request that carries the end of its last portion.
         self._sent: dict[int, int] = {}
+        # The subscriptions on other partitions that have been told of an expiry since their last portion.
+        self._reported: set[int] = set()
 
     def take_portion(
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int = 0
@@ -62,6 +65,7 @@ class Backlogs:
         """Return the next messages after a key, and postpone the rest."""
         tokens = self._tokens
         key = subscription.key
+        self._reported.discard(key)
         messages: list[Message] = []
         while portion.is_full or not self._fill(messages, subscription, portion, after):
             if messages:
@@ -99,17 +103,27 @@ class Backlogs:
         """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
         if key in self._state.backlogs:
             self._tokens.emit(BacklogEnded(key))
+            self._reported.discard(key)
 
     def list_ready(self) -> Iterator[int]:
         """Return the keys of the subscriptions that can take a portion now, the longest waiting first."""
         keys = [key for key in self._state.backlogs if key not in self._state.holds]
-        return (key for key in keys if self._has_arrived(key) and not _is_held(self._tokens, key))
+        return (key for key in keys if self._has_arrived(key) and not self._is_held(key))
 
     def _has_arrived(self, key: int) -> bool:
         """Return whether a subscription's partition has the last portion. More would only pile up in the outbox."""
         receiver = partition_of_key(key)
         outbox = self._state.outboxes.get(receiver)
         return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
+
+    def _is_held(self, key: int) -> bool:
+        """Return whether a subscription's tree must not grow, because it is stopped, or suspended and full."""
+        backlog = self._state.backlogs.get(key)
+        if backlog is not None and has_full_receiver(self._state, backlog):
+            return True
+        if key in self._tokens.cells.reported.stopped_subscriptions:
+            return True
+        return any(is_stopped(state, key) for state in self._tokens.list_cell_states())
 
     def queues(self, message: Message, process_id: str) -> bool:
         """Return whether a message must queue behind a process's backlog. The subscriptions must be loaded."""
@@ -124,44 +138,71 @@ class Backlogs:
         backlog = state.backlogs.get(keys[0])
         if backlog is None or message.key <= backlog.after:
             return False
+        if message.expires_at >= state.now + MIN_QUEUED_MS:
+            return True
         if process_id in local:
             opened_at = local[process_id][backlog.key].opened_at
         else:
             opened_at = remote[process_id][backlog.key].opened_at
-        # A subscription of an earlier release has no time, and would not find the message after its expiry.
-        return 0 < opened_at <= message.expires_at or message.expires_at >= state.now + _MIN_QUEUED_MS
+        # A short-lived message must be kept beyond its expiry, in memory, and a stop may last for weeks.
+        # A subscription of an earlier release has no time, and would not find such a message.
+        return 0 < opened_at <= message.expires_at and self._is_moving(backlog.key)
+
+    def has_only_standing(self, topic: Topic) -> bool:
+        """Return whether a topic has subscriptions, and all of them have a backlog that stands still."""
+        state = self._state
+        if topic not in state.message_subscriptions and topic not in state.remote_subscriptions:
+            return False
+        keys = chain(state.message_subscriptions.get(topic, ()), state.remote_subscriptions.get(topic, ()))
+        return all(key in state.backlogs and not self._is_moving(key) for key in keys)
+
+    def _is_moving(self, key: int) -> bool:
+        return self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(key)
+
+    def owes(self, message: Message) -> bool:
+        """Return whether an expired message must stay, because a backlog has not reached it yet."""
+        is_short_lived = message.expires_at - message.published_at < MIN_QUEUED_MS
+        return any(is_short_lived or self._is_moving(key) for key in self._list_missing(message))
+
+    def report_expiry(self, message: Message) -> None:
+        """Tell each instance whose backlog has stood still for so long that this message expires."""
+        tokens = self._tokens
+        for key in self._list_missing(message):
+            if partition_of_key(key) == self._state.partition:
+                raise_expiry_incident(tokens, key)
+            elif key not in self._reported and tokens.can_use_format(OUTAGES_FORMAT):
+                require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
+                tokens.send(partition_of_key(key), ReportExpiry(key))
+                self._reported.add(key)
+                tokens.on_rollback(self._reported.discard, key)
+
+    def _list_missing(self, message: Message) -> list[int]:
+        """Return the keys of the subscriptions whose backlogs have yet to deliver a message."""
+        state = self._state
+        topic = (message.name, message.correlation_key)
+        keys = []
+        for key, backlog in list(state.backlogs.items()):
+            if (backlog.name, backlog.correlation_key) != topic or message.key <= backlog.after:
+                continue
+            state.pages.load_remote(topic)
+            subscription = state.remote_subscriptions.get(topic, {}).get(key) or state.find_wait(key)
+            if not isinstance(subscription, MessageSubscription | Subscribe):
+                continue
+            # A suspension may last for months, so `core.waits.retention` limits what stays for it.
+            if subscription.process_id not in message.received_by and not has_full_receiver(state, backlog):
+                keys.append(key)
+        return keys
 
 
-def is_owed(tokens: Tokens, message: Message) -> bool:
-    """Return whether an expired message must stay, because a backlog has not reached it yet."""
-    state = tokens.state
-    for backlog in state.backlogs.values():
-        is_same_topic = backlog.name == message.name and backlog.correlation_key == message.correlation_key
-        # A suspension may last for months, so `core.waits.retention` limits what stays for it.
-        if not is_same_topic or message.key <= backlog.after or has_full_receiver(state, backlog):
-            continue
-        # Expired messages cannot go to disk, and one stopped instance must not take the memory of all others.
-        is_too_costly = tokens.budgets.memory_limits.is_tight and stands_still(tokens, backlog.key)
-        if not is_too_costly or message.expires_at - message.published_at < _MIN_QUEUED_MS:
-            return True
-    return False
-
-
-def stands_still(tokens: Tokens, key: int) -> bool:
-    """Return whether a subscription has a backlog that waits for a person or for memory."""
-    if key not in tokens.state.backlogs:
-        return False
-    return tokens.budgets.memory_limits.max_growth is not None or _is_held(tokens, key)
-
-
-def _is_held(tokens: Tokens, key: int) -> bool:
-    """Return whether a backlog's tree must not grow, because it is stopped, or suspended and full."""
-    backlog = tokens.state.backlogs.get(key)
-    if backlog is not None and has_full_receiver(tokens.state, backlog):
-        return True
-    if key in tokens.cells.reported.stopped_subscriptions:
-        return True
-    return any(is_stopped(state, key) for state in tokens.list_cell_states())
+def raise_expiry_incident(tokens: Tokens, key: int) -> None:
+    """Let a person know that a subscription of this partition has missed messages of its backlog."""
+    subscription = tokens.state.find_wait(key)
+    if isinstance(subscription, MessageSubscription):
+        reason = (
+            f"The instance has missed messages named {subscription.name!r}: they expired while it was stopped or the "
+            "node's memory was full. Let it continue, have the missing ones sent again, and resolve this incident."
+        )
+        tokens.raise_incident(subscription.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, key)
 
 
 def is_stopped(state: State, key: int) -> bool:

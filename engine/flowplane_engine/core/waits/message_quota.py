@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES
-from flowplane_engine.core.waits.backlogs import stands_still
 from flowplane_engine.core.waits.kept_arrivals import find_full_receivers
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -38,9 +36,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
         if state.suspended or (remote_receivers and _may_be_full(remote_receivers)):
             full = find_full_receivers(state, topic)
             if full and _are_all_receivers(state, topic, full):
-                _check_unawaited(tokens, topic, is_kept=True)
-        if state.backlogs and _has_only_standing_backlogs(tokens, topic):
-            _check_unawaited(tokens, topic, is_kept=True, why="The instance that waits for this message is held up")
+                check_buffering(tokens, topic, is_kept=True)
         if tokens.cells.full_outboxes:
             _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
@@ -53,7 +49,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
                 size += BYTES_OF_NEW_WORK
             memory_limits.check_growth(size)
     else:
-        _check_unawaited(tokens, topic, is_kept=is_kept)
+        check_buffering(tokens, topic, is_kept=is_kept)
     return full
 
 
@@ -62,15 +58,10 @@ def _are_all_receivers(state: State, topic: Topic, full: dict[str, int]) -> bool
     return waiting == full.keys()
 
 
-def _has_only_standing_backlogs(tokens: Tokens, topic: Topic) -> bool:
-    state = tokens.state
-    keys = chain(state.message_subscriptions.get(topic, ()), state.remote_subscriptions.get(topic, ()))
-    return all(stands_still(tokens, key) for key in keys)
-
-
-def _check_unawaited(
+def check_buffering(
     tokens: Tokens, topic: Topic, *, is_kept: bool, why: str = "No instance waits for this message"
 ) -> None:
+    """Raise `CommandRejected` if there is no room for a message that no running instance takes now."""
     state = tokens.state
     name, correlation_key = topic
     tokens.check_new_work()

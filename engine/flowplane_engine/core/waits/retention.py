@@ -16,7 +16,7 @@ from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.events import SignalKept
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.waits import suspension_marks as marks
-from flowplane_engine.core.waits.backlogs import is_owed, is_stopped
+from flowplane_engine.core.waits.backlogs import is_stopped
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -212,8 +212,6 @@ class Retention:
         state = self._state
         needed_since = min([time, *filter(None, self._suspended_since.values())])
         for key, expires_at in list(self._kept.items()):
-            if state.backlogs and key in state.messages and is_owed(self._tokens, state.messages[key]):
-                continue
             if expires_at < needed_since or key not in state.messages:
                 del self._kept[key]
                 state.due.add(expires_at, key)

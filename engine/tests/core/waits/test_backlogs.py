@@ -213,13 +213,17 @@ def wait_for_hours(cluster):
         cluster.settle()
 
 
+def list_incidents(cluster, partition):
+    return [it for it in cluster.leaders[partition].state.waits.values() if isinstance(it, Incident)]
+
+
 def let_continue(cluster, partition):
     """Resolve the stop, and return the numbers of the messages in the order of their arrival."""
     cluster.do(1, "set_limits", {"instance_megabytes": 0})
     cluster.settle()
     engine = cluster.leaders[partition]
-    (incident,) = (it for it in engine.state.waits.values() if isinstance(it, Incident))
-    cluster.do(partition, "resolve_incident", incident.key)
+    (stop,) = (it for it in list_incidents(cluster, partition) if it.stops_tree)
+    cluster.do(partition, "resolve_incident", stop.key)
     for _ in range(4):
         cluster.wait(1)
         cluster.settle()
@@ -228,14 +232,49 @@ def let_continue(cluster, partition):
 
 
 @pytest.mark.parametrize("partition", [1, 2])
-@pytest.mark.parametrize("ttl", [0, 60])
-def test_a_new_message_waits_behind_the_backlog_of_a_stopped_instance_however_long(partition, ttl):
+def test_a_new_message_waits_behind_the_backlog_of_a_stopped_instance(partition):
     cluster, key = stop_with_backlog(partition)
 
-    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=ttl)
-    wait_for_hours(cluster)
+    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=60)
 
     assert let_continue(cluster, partition) == list(range(2 * PORTION + 1))
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_a_stopped_instance_gets_a_message_that_cannot_wait(partition):
+    cluster, key = stop_with_backlog(partition)
+
+    cluster.publish("paid", key, {"number": -1}, ttl=59)
+    cluster.settle()
+    wait_for_hours(cluster)
+
+    assert -1 in let_continue(cluster, partition)
+    assert len(cluster.leaders[2].state.messages) == 0
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_a_stopped_instance_gets_one_incident_when_its_backlog_expires(partition):
+    cluster, _ = stop_with_backlog(partition)
+
+    wait_for_hours(cluster)
+
+    (expiry,) = (it for it in list_incidents(cluster, partition) if not it.stops_tree)
+    assert "has missed messages named 'paid': they expired while it was stopped" in expiry.message
+    assert len(cluster.leaders[2].state.messages) == 0
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_an_instance_takes_messages_again_after_the_incident_of_an_expiry(partition):
+    cluster, key = stop_with_backlog(partition)
+    wait_for_hours(cluster)
+    (expiry,) = (it for it in list_incidents(cluster, partition) if not it.stops_tree)
+
+    cluster.do(partition, "resolve_incident", expiry.key)
+    cluster.settle()
+    cluster.publish("paid", key, {"number": PORTION}, ttl=60)
+
+    assert let_continue(cluster, partition) == list(range(PORTION + 1))
+    assert list_incidents(cluster, partition) == []
 
 
 def test_the_quota_bounds_what_waits_behind_the_backlog_of_a_stopped_instance():
@@ -244,13 +283,4 @@ def test_the_quota_bounds_what_waits_behind_the_backlog_of_a_stopped_instance():
     cluster.settle()
 
     with pytest.raises(CommandRejected, match="is held up, and the quota of 1 MB"):
-        cluster.publish("paid", key)
-
-
-def test_the_backlog_of_a_stopped_instance_expires_when_memory_is_tight():
-    cluster, _ = stop_with_backlog(2)
-    cluster.leaders[2].take_over(MemoryLimits(is_tight=True))
-
-    wait_for_hours(cluster)
-
-    assert len(cluster.leaders[2].state.messages) == 0
+        cluster.publish("paid", key, ttl=60)
