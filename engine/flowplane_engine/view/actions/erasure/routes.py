@@ -100,10 +100,9 @@ async def start_erasure(
     business_key = body.business_key.strip()
     if sum(map(bool, (business_key, body.instances, body.documents))) != 1:
         raise Refused("Give either a business key, or the keys of instances, or the ids of documents.")
-    # The view of an earlier release would erase them all the same.
-    if body.keep_evaluations and request.view.follower.progress.common_format < OUTAGES_FORMAT:
-        detail = "Keeping evaluations needs release 1.9.0 on all nodes. Nothing was changed."
-        raise Refused(f"{detail} Try again after the upgrade.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    if body.keep_evaluations:
+        # The view of an earlier release would erase them all the same.
+        _check_upgraded(request, "Keeping evaluations")
     erasure, samples, shared = await draft_erasure(
         request, business_key, body.instances, body.documents, keeps_evaluations=body.keep_evaluations
     )
@@ -119,6 +118,12 @@ async def start_erasure(
     return describe_erasure(request, erasure)
 
 
+def _check_upgraded(request: ErasureRequest, what: str) -> None:
+    if request.view.follower.progress.common_format < OUTAGES_FORMAT:
+        detail = f"{what} needs release 1.9.0 on all nodes. Nothing was changed."
+        raise Refused(f"{detail} Try again after the upgrade.", HTTPStatus.CONFLICT, "INVALID_STATE")
+
+
 def _find_problem(request: ErasureRequest, body: schemas.NewErasure, erasure: Erasure) -> str:
     count = erasure.counts["instance_count"]
     running = erasure.counts["running_count"]
@@ -130,7 +135,8 @@ def _find_problem(request: ErasureRequest, body: schemas.NewErasure, erasure: Er
 
 
 def _find_excess(request: ErasureRequest, erasure: Erasure) -> str:
-    kept = [*(it for it in list_reported(request) if not it.is_deletion), erasure]
+    kept = [it for it in request.view.erasures.entries.values() if not (it.for_cell or it.is_deletion)]
+    kept.append(erasure)
     digests = sum(len(it.roots) + len(it.attachments) + len(it.shared_attachments) for it in kept)
     if len(kept) > MAX_ERASURES or digests > _MAX_ROOTS:
         return (
@@ -146,6 +152,8 @@ async def erase_change_values(request: ErasureRequest) -> ErasedChanges:
 
     Authors and times stay. This gets a report among the erasures, and every restore repeats it.
     """
+    # The view of an earlier release would forget which values a restore must erase again.
+    _check_upgraded(request, "Erasing logged values")
     view = request.view
     change, related = await find_entry(request)
     # Each value is in two entries, as the new one and as the old one.

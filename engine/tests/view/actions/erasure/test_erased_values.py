@@ -10,7 +10,9 @@ from tests.view.monitors.scenario import MonitorScenario
 
 @pytest.fixture
 def scenario(tmp_path):
-    return MonitorScenario(tmp_path)
+    scenario = MonitorScenario(tmp_path)
+    scenario.view.follower.progress.common_format = 7
+    return scenario
 
 
 def keep_events(scenario, days):
@@ -76,10 +78,21 @@ def test_a_repeated_request_has_no_second_report(scenario):
 
 
 def test_no_value_is_erased_if_the_cluster_cannot_remember_that(scenario, monkeypatch):
-    monkeypatch.setattr(routes, "MAX_ERASURES", 0)
+    monkeypatch.setattr(routes, "MAX_ERASURES", 1)
     keep_events(scenario, 8)
+    erase_latest(scenario)
+    keep_events(scenario, 9)
 
     response = erase_latest(scenario)
 
     assert response.status == 409
-    assert list_erased(scenario) == [False]
+    assert list_erased(scenario) == [True, False]
+
+
+def test_no_value_is_erased_beside_an_earlier_release(scenario):
+    keep_events(scenario, 8)
+    scenario.view.follower.progress.common_format = 6
+
+    response = erase_latest(scenario)
+
+    assert response.status == 409
