@@ -42,6 +42,7 @@ class Evidence:
     """All that the judge knows.
 
     Attributes:
+        node_lost_at: when the lasting fault began.
         state, message: how the operation ended. The state is "refused" if the API did not accept it.
         found: the number and key of each instance that the cluster has in the end.
         undone: the numbers of the instances that a successful operation removes.
@@ -56,6 +57,7 @@ class Evidence:
     operation: str
     fault: str
     requested_at: float = 0.0
+    node_lost_at: float = 0.0
     state: str = ""
     message: str = ""
     attempts: list[Attempt] = field(default_factory=list)

@@ -107,6 +107,7 @@ class Experiment:
             with under_load(self._connect, evidence.attempts):
                 self._take_first_backup()
                 fault.enter_context(FAULTS[LASTING_FAULT](self._victim))
+                evidence.node_lost_at = time.time()
                 self._await_attempts()
                 self._watch_until(lambda: evidence.reports[-1].phase == "degraded" and self._is_served())
                 survivors = self._list_processes() & self._first_processes

@@ -148,7 +148,11 @@ def _check_service_without_node(evidence: Evidence) -> Iterator[str]:
         yield "The cluster was called healthy while it lacked a node."
     if evidence.operation in _STOPPING_OPERATIONS:
         return
-    if _measure_claim(evidence, lambda report: report.phase != "degraded", is_served=True) > API_LAG_SECONDS:
+
+    def hides_loss(report: Report) -> bool:
+        return report.at >= evidence.node_lost_at and report.phase != "degraded"
+
+    if _measure_claim(evidence, hides_loss, is_served=True) > API_LAG_SECONDS:
         yield "The API did not report the missing node."
     if evidence.were_survivors_stopped:
         yield "A node was stopped that the cluster could not spare."

@@ -97,6 +97,7 @@ WITHOUT_NODE = replace(
     "changes",
     [
         {"old_token_seconds": 9},
+        {"node_lost_at": 50, "reports": degraded("healthy", during=range(100))},
         {"operation": "restore", "state": "refused", "message": "Node 0 is down, so create a new cluster."},
         {"operation": "resize", "state": "failed", "message": "Node 0 is not serving."},
         {"operation": "suspension", "were_survivors_stopped": True},
