@@ -2,10 +2,12 @@
 
 from contextlib import closing
 
+import click
 import pytest
 
 from flowplane_client import errors
-from flowplane_client.imports.handover import Handover
+from flowplane_client.cli.imports import imports
+from flowplane_client.imports.handover import Handover, describe_next_step
 from flowplane_client.imports.source import PAGE_ROWS, Source
 from flowplane_client.imports.target import Target
 
@@ -90,3 +92,27 @@ def test_an_abort_that_fails_halfway_says_what_it_has_done(server, api):
 
     with closing(Source(server.url)) as source, pytest.raises(errors.NotAuthenticated, match="copies are discarded"):
         Handover(source, Target(api, "cluster"), print).abort()
+
+
+@pytest.mark.parametrize(
+    ("staged", "returning", "advice"),
+    [
+        (0, 0, "`flowctl import finish`"),
+        (1, 0, "`flowctl import commit` again"),
+        (0, 1, "`flowctl import commit` again"),
+    ],
+)
+def test_an_interrupted_commit_does_not_look_complete(server, api, staged, returning, advice):
+    counts = {"staged_count": staged, "returning_count": returning}
+    server.answers = [(200, {"import_id": "a", "phase": "committed", **counts})]
+
+    assert advice in describe_next_step(Target(api, "cluster"))
+
+
+@pytest.mark.parametrize(
+    "arguments", [["shop", "localhost:8080/engine-rest"], ["http://localhost/engine-rest", "shop"]]
+)
+def test_a_mistyped_address_still_selects_the_dry_run(arguments):
+    name, _, rest = imports.resolve_command(click.Context(imports), arguments)
+
+    assert (name, rest) == ("check", arguments)

@@ -13,7 +13,7 @@ from flowplane_client.cli import common, output
 from flowplane_client.errors import Conflict, InvalidRequest
 from flowplane_client.files import read_text
 from flowplane_client.imports.application import Selection
-from flowplane_client.imports.handover import NEXT_STEPS, Handover
+from flowplane_client.imports.handover import Handover, describe_next_step
 from flowplane_client.imports.report import Report, join_examples
 from flowplane_client.imports.source import Json, Source
 from flowplane_client.imports.target import Target
@@ -25,7 +25,9 @@ _COUNTS = "staged=staged_count moved=moved_count returning=returning_count left=
 
 class _CheckByDefault(click.Group):
     def resolve_command(self, ctx: click.Context, args: list[str]) -> tuple[Any, Any, list[str]]:
-        names_source = any("://" in argument for argument in args[1:2])
+        # The dry run also explains an address that lacks its scheme, or stands in the cluster's place.
+        names_source = any("/" in argument or ":" in argument for argument in args[:2])
+        names_source = names_source and args[0] not in self.commands
         return super().resolve_command(ctx, ["check", *args] if names_source else args)
 
 
@@ -232,4 +234,4 @@ def status(cluster: str, lists_instances: bool) -> None:
         return
     progress = _describe_progress(target)
     lines = output.format_fields(progress, f"phase source {_COUNTS}") if target.phase else ()
-    output.print_result(progress, [*lines, NEXT_STEPS[target.phase]])
+    output.print_result(progress, [*lines, describe_next_step(target)])

@@ -33,7 +33,8 @@ class EarlierSuspensions:
             frozenset(it["id"] for it in application.list_instances(suspended=True)),
         )
         for definition_id in sorted(found.definitions):
-            report.warn("It is suspended. In the cluster, all but its start timers can start it.", definition_id)
+            message = "This version is suspended. In the cluster it can be started, but its start timers stay off."
+            report.warn(message, definition_id)
         for it in _list_suspended(application, "job-definition"):
             if it["processDefinitionId"] not in found.definitions:
                 message = f"New jobs of “{it['activityId']}” are suspended, but will run in the cluster."

@@ -28,12 +28,26 @@ _IDS_AT_ONCE = 200
 _MAX_INSTANCES = 100_000
 NEXT_STEPS = {
     None: "The cluster has no import. Begin one with `flowctl import stage`.",
-    "open": "The cluster's import is not committed. Use `flowctl import commit` or `flowctl import abort`.",
+    "open": (
+        "The cluster's import is not committed. Repeat `flowctl import stage` if it was interrupted. "
+        "Then use `flowctl import commit` or `flowctl import abort`."
+    ),
     "committed": "The cluster's import is committed. Use `flowctl import withdraw` or `flowctl import finish`.",
     "finishing": "The cluster's import is being finished. Run `flowctl import finish` again.",
     "aborted": "The cluster's import is being aborted. Run `flowctl import abort` again.",
 }
 _IF_GONE = "If the source is gone for good, add --keep-source."
+
+
+def describe_next_step(target: Target) -> str:
+    """Say what the cluster's import needs now."""
+    progress = target.progress
+    if target.phase == "committed" and (progress["staged_count"] or progress["returning_count"]):
+        return (
+            "The cluster's import is committed, but some instances run in neither engine yet. "
+            "Run `flowctl import commit` again."
+        )
+    return NEXT_STEPS[target.phase]
 
 
 @contextmanager
@@ -185,7 +199,7 @@ class Handover:
     def require_phase(self, *phases: str | None) -> None:
         """Raise `Conflict` with the next step, unless the import is in one of these phases."""
         if self.target.phase not in phases:
-            raise Conflict(NEXT_STEPS[self.target.phase], {"code": "wrong_import_phase"})
+            raise Conflict(describe_next_step(self.target), {"code": "wrong_import_phase"})
 
     def _begin(self, selection: Selection, report: Report) -> tuple[Application, EarlierSuspensions]:
         if self.target.phase is None:
@@ -319,7 +333,8 @@ class Handover:
         if report.changed_count or not is_same or not is_complete or freeze.list_active(now):
             changed = join_examples(report.changed_examples, report.changed_count)
             report.problems.append(
-                f"The source differed from the copies{changed and f' in {changed}, which were staged again'}. "
+                f"The source and the copies differed{changed and f' in {changed}, which are now staged anew'}. "
+                "Either the staging was interrupted, or somebody has changed one of the two engines since. "
                 "Make sure that nothing uses either engine, and repeat the commit."
             )
 

@@ -106,7 +106,7 @@ class Source:
                     method, f"{self.url}/{path}", json=body, params=parameters, timeout=timeout, allow_redirects=False
                 )
             except requests.exceptions.SSLError as failure:
-                advice = "For a private authority, set FLOWPLANE_SOURCE_CA_BUNDLE."
+                advice = "For a private authority, set FLOWPLANE_SOURCE_CA_BUNDLE. Without TLS, write http://."
                 error = errors.Unavailable(f"TLS to the source failed: {failure}. {advice}")
             except requests.RequestException as failure:
                 error = errors.Unavailable(f"The source {self.url} does not answer ({type(failure).__name__}).")

@@ -99,7 +99,10 @@ class StagedTrees:
         self._check_room(status)
         suspended = {instance.suspended for instance in document.walk()}
         if document.suspended and 0 < versions.get(document.definition_id, 0) <= status.last_key:
-            raise CannotMove("It is suspended, so an earlier import may have moved it. If not, activate it first.")
+            raise CannotMove(
+                "It is suspended, so an earlier import may have moved it. If it was left or withdrawn instead, "
+                "activate it in the source, and suspend it in the cluster after the commit."
+            )
         builder = TreeBuilder(self._tokens, versions, encode)
         with rejecting_whole(self._tokens):
             root = builder.build(document)
@@ -151,7 +154,10 @@ class StagedTrees:
         if root is None or self._has_arrivals(root):
             raise CannotMove("It has moved on, changed or ended in the cluster, so the source would repeat its work.")
         if any(isinstance(wait, Job) and wait.is_active for wait in list_waits(root)):
-            raise CannotMove("A worker has locked one of its tasks, and may be doing the work.")
+            raise CannotMove(
+                "A worker has locked one of its tasks and may be doing the work, or a task pauses after a failure. "
+                "Try again when that time is over."
+            )
 
     def settle_trees(self, import_id: str, former_ids: list[str]) -> None:
         """Release staged trees after the commit, or discard them after the abort."""

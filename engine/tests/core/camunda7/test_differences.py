@@ -45,7 +45,7 @@ MODELS = {
     ),
     "its own item": line(trip(repeat(False))),
     "twice": line(trip(), beside=undo_with("it", subprocess("cancel"))),
-    "Only an import keeps the numbers": line(
+    "An import keeps the numbers": line(
         node("callActivity", "it", calledElement="p", c_calledElementBinding="version", c_calledElementVersion="2")
     ),
     "wait forever": line(trip(), beside=node("boundaryEvent", "failed", ERROR, attachedToRef="it")),

@@ -58,8 +58,8 @@ def _describe_bindings(element: Element) -> Iterator[str]:
     called = element.call or element.decision
     if called and called.binding and called.binding.is_by_number:
         yield (
-            "is bound to a version's number. Only an import keeps the numbers of Camunda 7. "
-            "Otherwise a cluster counts from 1, and gives an unchanged file no new version"
+            "is bound to a version's number. An import keeps the numbers of Camunda 7. "
+            "Without one, a cluster counts from 1, and gives an unchanged file no new version"
         )
     form_binding = element.job.form_binding if element.job else None
     if element is element.process.root.start:
