@@ -26,7 +26,9 @@ window.editorLibraries = (() => {
   };
 
   const COLOURS = { defaultFillColor: "var(--paper)", defaultStrokeColor: "var(--ink)", defaultLabelColor: "var(--ink)" };
-  const textRenderer = { defaultStyle: { fontFamily: "Recursive, sans-serif" } };
+  // Labels are measured with the spacing that the page draws them with. That also keeps their widths off whole pixels:
+  // the library rounds a label's box up to its text, and then breaks a text that is not narrower than the box.
+  const textRenderer = { defaultStyle: { fontFamily: "Recursive, sans-serif", letterSpacing: "-0.112px" } };
 
   const loadScript = (src) => new Promise((onload, reject) => {
     const onerror = () => reject(new Error("Its script could not be loaded. Reload the page."));
