@@ -103,7 +103,14 @@ _INSTANCES = (
 _TASKS = (
     NavPage("Mine", "view_tasks", Permission.TASKS_WORK, also=("view_task",), finder="Tasks"),
     *(
-        NavPage(title, "view_tasks", Permission.TASKS_WORK, query=("list", name), finder=f"{title} tasks")
+        NavPage(
+            title,
+            "view_tasks",
+            Permission.TASKS_WORK,
+            also=("view_task",),
+            query=("list", name),
+            finder=f"{title} tasks",
+        )
         for name, title in (("groups", "My groups’"), ("unassigned", "Unassigned"), ("all", "All"), ("done", "Done"))
     ),
 )
