@@ -11,6 +11,7 @@ from allauth.account.models import EmailAddress
 from django.db.models import F
 from django.db.models.functions import Now
 
+from embedded.http_client import wait_for
 from provisioning.models import Cluster, TaskSubscription
 from provisioning.workflows import task_counters, task_mails
 from provisioning.workflows.task_people import MAX_ADDRESSES, identify
@@ -90,6 +91,38 @@ def test_a_task_is_claimed_changed_handed_over_and_completed(
     outcomes = [api(it).post(f"/api/v1{task}/completion", {}, format="json").status_code for it in (alice, *workers)]
     assert outcomes == [409, 409, 409, 200]
     assert [listed(it, f"{tasks}?list=done") for it in (ann, cy)] == [set(), {key}]
+
+
+def test_a_task_keeps_the_tab_of_its_list(browser, alice, tasks, view_engine):
+    task, session = f"{tasks}/{view_engine.add_task()}", browser(alice)
+
+    for query, title in (("", "Mine"), ("?list=all", "All"), ("?list=groups", "My groups’")):
+        assert f'aria-current="true">{title}</a>' in text_of(session, task + query)
+
+
+def test_a_suspended_task_offers_no_completion(browser, api, alice, tasks, view_engine):
+    task, session = f"{tasks}/{view_engine.add_task_with_form()}", browser(alice)
+    assert ">Complete task<" in text_of(session, task)
+    instance = api(alice).get(f"/api/v1{task}").json()["instance_key"]
+    repair = {"action": {"type": "suspend"}, "instances": [instance]}
+    api(alice).post(f"/api/v1{tasks.removesuffix('tasks')}repairs", repair, format="json")
+    wait_for(lambda: "is suspended" in text_of(session, task) or None, seconds=60, what="The suspension")
+
+    shown = text_of(session, task)
+
+    assert ">Complete" not in shown
+    assert "Save for later" in shown
+
+
+def test_only_a_page_that_can_be_loaded_again_names_its_time_zone(browser, alice, tasks, view_engine):
+    task, session = f"{tasks}/{view_engine.add_task()}", browser(alice)
+    session.cookies["time_zone"] = "Europe/Berlin"
+
+    assert 'data-zone="Europe/Berlin"' in text_of(session, task)
+    assert "data-zone" not in session.post(f"{task}/change", {"priority": 101}).text
+    confirmed = session.post(task, follow=True).text
+    assert "Task completed." in confirmed
+    assert "data-zone" not in confirmed
 
 
 @both_kinds
