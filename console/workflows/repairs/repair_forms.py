@@ -210,6 +210,7 @@ class MoveTimerForm(RepairForm):
     waits_for = "timer"
 
     wait_key = forms.CharField(widget=forms.HiddenInput, required=False)
+    shown_move = forms.CharField(widget=forms.HiddenInput, required=False)
     timer = forms.ChoiceField(label="Timer")
     later = DurationField(label="Later by", required=False, help_text="Such as 90 s, 2 h 30 min or 3 days.")
     earlier = DurationField(label="Earlier by", required=False)
@@ -226,6 +227,10 @@ class MoveTimerForm(RepairForm):
         choice = self.fields["timer"]
         assert isinstance(choice, forms.ChoiceField)
         choice.choices = options if len(options) == 1 else [("", "Choose one"), *options]
+
+    def to_members(self) -> Json:
+        """See `RepairForm`."""
+        return {name: value for name, value in super().to_members().items() if name != "shown_move"}
 
     def clean_due_at(self) -> str:
         """Give the time its offset."""

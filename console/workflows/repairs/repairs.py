@@ -26,6 +26,7 @@ from console.workflows.repairs.repair_forms import (
     RepairForm,
     VariableForm,
 )
+from console.workflows.repairs.timer_review import TimerReview
 from console.workflows.repairs.variable_review import VariableReview
 from console.workflows.words import STATES, count_of
 from provisioning.domain.releases import Feature
@@ -89,7 +90,10 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     review = VariableReview(page, form, action, selection) if isinstance(form, VariableForm) else None
     if review and instance and not form.is_bound:
         review.fill_in_value()
-    is_confirmed = is_valid and not form.is_edited and (review is None or review.confirm())
+    # The page of one instance shows its due times from the start.
+    timer_review = TimerReview(page, form, selection) if isinstance(form, MoveTimerForm) and not instance else None
+    any_review = review or timer_review
+    is_confirmed = is_valid and not form.is_edited and (any_review is None or any_review.confirm())
     if is_confirmed and (started := _start(page, action, form, selection)) is not None:
         # The retry of a caller has its outcomes in the called instances, which the batch operation's page lists.
         if instance and not (action == "retry" and instance.get("called_incident_count")):
@@ -98,7 +102,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     if instance:
         preview = {"instance_count": int(instance["state"] == "active")}
     else:
-        preview = review.preview if review and review.preview else _preview(page, action, selection)
+        preview = any_review.preview if any_review and any_review.preview else _preview(page, action, selection)
     count = preview["instance_count"]
     form.show_preview(preview)
     unselected = wanted.query | {"key": None, "incident": None}
@@ -110,6 +114,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
         "review": review,
+        "timer_review": timer_review,
         "retry_now_url": _link_retry_now(page, wanted) if action == "retry" and not (count or instance) else "",
         "missing_workers": _list_missing_workers(page, preview, selection) if action == "retry" and count else [],
         "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],

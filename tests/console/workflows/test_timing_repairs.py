@@ -26,10 +26,13 @@ def take(engine, job_type):
     return engine.command("jobs/activation", poll)["jobs"]
 
 
+def read_fields(response):
+    return {it.name: it.value() for it in response.context["form"] if it.value()}
+
+
 def confirm(client, url, **fields):
     """Submit a repair's form as its page has filled it, and return the page that shows its end."""
-    filled = {it.name: it.value() for it in client.get(url).context["form"] if it.value()}
-    response = client.post(url, filled | fields)
+    response = client.post(url, read_fields(client.get(url)) | fields)
     assert response.status_code == 302, response.context["form"].errors
 
     def has_ended():
@@ -67,13 +70,35 @@ def test_timers_are_moved_by_a_duration_and_to_a_time(view, view_engine, browser
     url = f"{view}/repairs/new/move_timer"
     assert "exactly one" in client.post(f"{url}?process=deadline", {"timer": "late"}).text
 
-    confirm(client, f"{url}?process=deadline&timer=late", timer="late", later="2 days")
+    preview = client.post(f"{url}?process=deadline&timer=late", {"timer": "late", "later": "2 days"})
+    assert "The new time has passed" not in preview.text
+    confirm(client, f"{url}?process=deadline&timer=late", **read_fields(preview))
 
     assert list_times() == [time + timedelta(days=2) for time in before]
     body = {"action": {"type": "move_timer", "due_at": "2031-01-01T12:00:00+02:00"}, "instances": [second]}
     assert api(bob).post(f"/api/v1{view}/repairs", body, format="json").status_code == 202
     assert "Timer moved by" in confirm(client, f"{url}?instance={first}", timer="late", due_at="2031-01-01T10:00")
     assert list_times() == [datetime.fromisoformat("2031-01-01T10:00Z")] * 2
+
+
+def test_many_timers_move_only_as_previewed(view, view_engine, browser, api, bob):
+    client = browser(bob)
+    keys = start(view_engine, "deadline")
+    url = f"{view}/repairs/new/move_timer?key={keys[0]}&key={keys[1]}"
+    repair_count = api(bob).get(f"/api/v1{view}/repairs").json()["total"]
+    form = client.get(url)
+    assert "Preview the move</button>" in form.text
+
+    later = client.post(url, read_fields(form) | {"timer": "late", "later": "1 h"})
+    earlier = client.post(url, read_fields(later) | {"later": "", "earlier": "3000 days"})
+
+    assert (later.status_code, earlier.status_code) == (200, 200)
+    assert api(bob).get(f"/api/v1{view}/repairs").json()["total"] == repair_count
+    assert "The new time has passed for 2 timers" in earlier.text
+    timers = [it["timer"] for it in earlier.context["timer_review"].rows]
+    assert [it["due_at"] - it["new_due_at"] for it in timers] == [timedelta(days=3000)] * 2
+    assert all(it[name].isoformat() in earlier.text for it in timers for name in ("due_at", "new_due_at"))
+    assert "Timer change of 2 instances" in confirm(client, url, **read_fields(earlier))
 
 
 def test_instances_are_suspended_and_resumed(view, view_engine, browser, bob):
