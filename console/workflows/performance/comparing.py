@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import pairwise
+from typing import NamedTuple
 
 from console.workflows.page import Json
 from console.workflows.performance.figures import PERCENTILE_ERROR, list_steps
@@ -11,6 +12,13 @@ from console.workflows.performance.figures import PERCENTILE_ERROR, list_steps
 TOO_EARLY = "Too early to tell"
 _MAX_ENDS_PER_START = 1.1
 _SAME_WITHIN = 2 * PERCENTILE_ERROR
+
+
+class Verdict(NamedTuple):
+    """How a median has changed. It has the two `medians` that it compares if those of the completed say otherwise."""
+
+    text: str
+    medians: tuple[int, int] | None = None
 
 
 def list_versions(answer: Json) -> list[Json]:
@@ -39,26 +47,28 @@ def compare_versions(answer: Json) -> list[Json]:
     return rows
 
 
-def judge_change(before: Json, after: Json, *, summaries: Sequence[Json], is_over: bool = False) -> str:
+def judge_change(before: Json, after: Json, *, summaries: Sequence[Json], is_over: bool = False) -> Verdict:
     """Return how the median has changed, as far as that holds however the running instances end."""
     present = describe_change(before.get("median_ms"), after.get("median_ms"))
     if present and any(_is_slow_tail(it) or (is_over and _is_quick_head(it)) for it in summaries):
-        return "Choose a longer period to tell"
+        return Verdict("Choose a longer period to tell")
     if not present or not any(it["running_count"] for it in summaries):
-        return present
+        return Verdict(present)
     if "median_range" not in before or "median_range" not in after:
-        return TOO_EARLY
+        return Verdict(TOO_EARLY)
     earlier = before["median_range"]
     later = after["median_range"]
-    at_best = describe_change(earlier["highest_ms"], later["lowest_ms"])
-    at_worst = describe_change(earlier["lowest_ms"], later["highest_ms"])
+    best = earlier["highest_ms"], later["lowest_ms"]
+    worst = earlier["lowest_ms"], later["highest_ms"]
+    at_best = describe_change(*best)
+    at_worst = describe_change(*worst)
     if at_best and at_best == at_worst:
-        return at_best
+        return Verdict(at_best, None if at_best == present else best)
     if at_worst and later["highest_ms"] < earlier["lowest_ms"] * (1 - _SAME_WITHIN):
-        return f"At least {at_worst}"
+        return Verdict(f"At least {at_worst}", None if at_worst == present else worst)
     if at_best and later["lowest_ms"] > earlier["highest_ms"] * (1 + _SAME_WITHIN):
-        return f"At least {at_best}"
-    return TOO_EARLY
+        return Verdict(f"At least {at_best}", None if at_best == present else best)
+    return Verdict(TOO_EARLY)
 
 
 def _is_slow_tail(summary: Json) -> bool:

@@ -2,6 +2,7 @@
 
 import pytest
 from django.forms import ValidationError
+from django.template.loader import render_to_string
 
 from console.workflows.durations import DurationField, write_duration
 from console.workflows.performance.comparing import describe_change, judge_change
@@ -47,13 +48,33 @@ def median(now, lowest, highest):
     ],
 )
 def test_a_verdict_holds_however_the_running_instances_end(after, verdict):
-    assert judge_change(median(600, 600, 600), after, summaries=[STEADY]) == verdict
+    assert judge_change(median(600, 600, 600), after, summaries=[STEADY]).text == verdict
+
+
+@pytest.mark.parametrize(
+    ("after", "verdict", "explanation"),
+    [
+        (median(6_500, 7_900, 7_900), "64 % shorter", "With running instances:<br>from 22 s to 7.9 s"),
+        (median(6_500, 1_000, 7_900), "At least 64 % shorter", "from 22 s to 7.9 s"),
+        (median(6_500, 33_000, None), "At least 50 % longer", "from 22 s to 33 s"),
+        (median(6_500, 6_500, 6_500), "70 % shorter", ""),
+    ],
+)
+def test_a_percentage_that_the_displayed_medians_do_not_give_names_its_own(after, verdict, explanation):
+    change = judge_change(median(22_000, 22_000, 22_000), after, summaries=[STEADY])
+
+    shown = render_to_string("console/workflows/performance/judged_medians.html", {"change": change}).strip()
+
+    assert (change.text, bool(shown)) == (verdict, bool(explanation))
+    assert explanation in shown
 
 
 def test_the_slow_tail_of_a_replaced_version_gives_no_verdict():
     summaries = [STEADY | {"started_count": 0}, STEADY]
 
-    assert judge_change(median(600, 600, 600), median(6, 6, 6), summaries=summaries) == "Choose a longer period to tell"
+    verdict = judge_change(median(600, 600, 600), median(6, 6, 6), summaries=summaries)
+
+    assert verdict.text == "Choose a longer period to tell"
 
 
 def test_the_quick_instances_at_the_end_of_a_month_give_no_verdict():
@@ -61,7 +82,7 @@ def test_the_quick_instances_at_the_end_of_a_month_give_no_verdict():
 
     verdict = judge_change(median(600, 600, 600), median(6, 6, 6), summaries=summaries, is_over=True)
 
-    assert verdict == "Choose a longer period to tell"
+    assert verdict.text == "Choose a longer period to tell"
 
 
 def test_rounding_does_not_put_the_median_above_the_slowest_instance():

@@ -64,7 +64,10 @@ def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, 
     assert '<dd id="met">100 %' in shown
     assert "=1+1&lt;script&gt;" in shown
     assert "Check the name" not in shown
-    assert "Median in version 1" in text_of(user, f"{view}/performance/{process}?version=2&compare=1")
+    compared = text_of(user, f"{view}/performance/{process}?version=2&compare=1")
+    assert "Median in version 1" in compared
+    assert "as they will be when the running instances have ended too" in compared
+    assert "Verdict(" not in compared + shown
 
     rest = f"/api/v1{view}/processes/{process}/performance"
     for client, url in ((user, f"{view}/performance-csv/{process}"), (api(alice), f"{rest}.csv")):
