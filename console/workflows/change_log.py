@@ -57,8 +57,12 @@ def show_change(page: ViewPage, key: int) -> HttpResponse:
 @view_page(Permission.WORKFLOWS_WRITE)
 def undo(page: ViewPage, key: int) -> HttpResponse:
     """Preview the undo of a change, and run it."""
+    context = _read(page, key)
+    if context["may_undo"] and is_deployment(context["plan"]):
+        # Only the usual preview has the differences of the models and their warnings.
+        return redirect(context["undo_url"])
     if page.request.method == "GET":
-        return page.render("changes/undo", _read(page, key))
+        return page.render("changes/undo", context)
     try:
         undo_change(page.actor, page.cluster, str(key), preview_id=page.request.POST.get("preview_id", ""))
     except (Conflict, InvalidRequest, StaleGeneration) as error:

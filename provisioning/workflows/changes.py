@@ -81,6 +81,8 @@ def change(
         return _start_repair(actor, cluster, route, content)
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
+    if operation == "erase_change_values":
+        content["requested_by"] = actor.label
     if operation in (
         "create_export",
         "create_source",

@@ -149,7 +149,8 @@ def _document(route: ViewRoute) -> dict[str, Any]:
     etag = OpenApiParameter(
         "ETag", str, OpenApiParameter.HEADER, description="For `If-Match`.", response=[route.status]
     )
-    body: Any = make_body(route.body) if route.body else None
+    # A body whose members are all internal is none for clients.
+    body: Any = make_body(route.body) if members_of(route.body) else None
     if route.kinds:
         name = "New" + route.response.removeprefix("Created")
         body = PolymorphicProxySerializer(name, {**make_kinds(route)}, resource_type_field_name="kind")

@@ -212,6 +212,16 @@ def test_a_member_finds_yesterdays_value_and_restores_it(call, view, browser, al
     browser(alice).post(f"{view}/changes/{change['id']}/erase")
     assert [it["differences"] for it in call("list_changes", body={"name": "THRESHOLD"})["items"]] == [[]] * 4
     assert "the values of 4 logged changes" in text_of(session, f"{view}/retention")
+    assert session.get(f"{view}/retention").context["erasures"][0]["requested_by"] == alice.user.email
+
+
+def test_nobody_erases_values_in_the_name_of_another(call, view, api, alice):
+    call("store_cluster_variable", body={"name": "SIGNED", "value": "1"})
+    url = f"/api/v1{view}/changes/{find_latest(call)['id']}/erasure"
+
+    assert api(alice).post(url, {"requested_by": "another"}, format="json").status_code == 400
+    assert api(alice).post(url).status_code == 200
+    assert call("list_erasures")["items"][0]["requested_by"] == alice.user.email
 
 
 def test_the_list_has_words_for_settings_and_leaves_a_variables_json_alone(call, view, browser, bob):
@@ -263,6 +273,20 @@ def test_a_deployment_is_undone_in_the_usual_preview(call, view, view_engine, br
     listed = text_of(session, f"{view}/deployments?name=returned")
     assert f"By {bob.user.email}" in listed
     assert "Too slow" in listed
+
+
+def test_the_undo_page_of_a_deployment_leads_to_the_usual_preview(call, view, view_engine, browser, bob):
+    session = browser(bob)
+    view_engine.deploy("led")
+    view_engine.deploy("led")
+    change_id = find_latest(call)["id"]
+
+    for send in (session.get, session.post):
+        shown = send(f"{view}/changes/{change_id}/undo", follow=True).text
+
+        assert "Preview the deployment" in shown
+        assert "This file is version 1" in shown
+        assert find_latest(call)["id"] == change_id
 
 
 def test_a_deployment_is_undone_by_rest_only_as_previewed(view, view_engine, api, bob):

@@ -147,7 +147,7 @@ def _find_excess(request: ErasureRequest, erasure: Erasure) -> str:
 
 
 @route("POST", "changes/{change_id}/erasure", since=FIRST_CHANGE_LOG, credential_needs=Scope.ERASE)
-async def erase_change_values(request: ErasureRequest) -> ErasedChanges:
+async def erase_change_values(request: ErasureRequest, body: schemas.NewValueErasure) -> ErasedChanges:
     """Erase all logged values of a change's setting, or a deployment's note.
 
     Authors and times stay. This gets a report among the erasures, and every restore repeats it.
@@ -163,6 +163,7 @@ async def erase_change_values(request: ErasureRequest) -> ErasedChanges:
         erasure = view.erasures.draft(request.now, view.settings.own_sources)
         erasure = replace(
             erasure,
+            requested_by=body.requested_by,
             changes={make_digest(erasure.secret, name_change(change)): max(it.id for it in changes)},
             counts=dict.fromkeys(schemas.ErasedCounts.__annotations__, 0) | {"change_count": count},
         )

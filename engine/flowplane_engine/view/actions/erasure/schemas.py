@@ -42,6 +42,12 @@ class NewErasure(Input, kw_only=True):
     requested_by: Annotated[str, msgspec.Meta(max_length=300), about(internal=True)] = ""
 
 
+class NewValueErasure(Input, kw_only=True):
+    """The erasure of a setting's logged values. The path says which."""
+
+    requested_by: Annotated[str, msgspec.Meta(max_length=300), about(internal=True)] = ""
+
+
 class ErasedCounts(TypedDict):
     """What the view had when the erasure was requested."""
 
