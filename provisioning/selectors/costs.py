@@ -14,6 +14,7 @@ from billing.pricing.descriptions import PriceRule
 from billing.pricing.estimates import CurrentPrices, Footprint
 from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.resource_costs import RunningCost, list_running_costs
+from provisioning.domain.sleep import explain_inability
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Size, SleepState
 from provisioning.models.clusters import DISK_MIB
@@ -150,6 +151,15 @@ def estimate_ceilings(row: Cluster) -> CostChange | None:
     footprint = load_footprint(row.pk)
     has_ceiling = bool(row.max_disk_gib or row.max_size_id)
     return estimate_change(row, footprint, footprint, sets_range=has_ceiling, sleeps=row.saves_by_sleep)
+
+
+def estimate_sleep(row: Cluster) -> CostChange | None:
+    """Return a cluster's month awake and asleep, whatever its setting. None without prices, or if it cannot sleep."""
+    footprint = load_footprint(row.pk)
+    if footprint is None or row.region.lacks_waker or explain_inability(row.release_id, row.size.nodes):
+        return None
+    awake = replace(footprint, is_running=True)
+    return estimate_change(row, awake, awake, sets_range=True, sleeps=True)
 
 
 def load_standing_footprints(organization_id: UUID) -> dict[UUID, Footprint]:

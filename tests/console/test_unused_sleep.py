@@ -137,6 +137,30 @@ def test_a_preview_says_what_sleep_would_cost(program, orders, lacks_waker, amou
     assert (cost and (cost["monthly_after"], cost["monthly_asleep"])) == amounts
 
 
+@pytest.mark.parametrize("state", [{}, {"sleeps_when_unused": True}, {"stage": "prod"}, {"lifecycle": "suspended"}])
+def test_the_form_shows_a_month_awake_and_asleep(browser, alice, orders, state):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1), (Meter.STORAGE, "", 0, 10, 730)])
+    use_system_role()
+    Cluster.objects.update(**state)
+
+    text = text_of(browser(alice), page("cluster_sleep_when_unused", orders.row.pk))
+
+    assert "<dt>A month awake</dt><dd>€51.20</dd>" in text
+    assert "<dt>A month asleep</dt><dd>€0.10</dd>" in text
+
+
+@pytest.mark.parametrize(("size", "lacks_waker"), [("resilient", False), ("small", True)])
+def test_the_form_has_no_price_for_a_sleep_that_cannot_happen(browser, alice, orders, size, lacks_waker):
+    make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)])
+    use_system_role()
+    Cluster.objects.update(size=size)
+    Region.objects.update(lacks_waker=lacks_waker)
+
+    text = text_of(browser(alice), page("cluster_sleep_when_unused", orders.row.pk))
+
+    assert "A month asleep" not in text
+
+
 @pytest.mark.parametrize("sleeps", [True, False])
 def test_the_preview_of_a_creation_has_a_month_asleep_only_for_a_sleeper(browser, alice, orders, sleeps):
     make_price_book(prices=[(Meter.RUNNING_TIME, "", 0, 7, 1)])

@@ -17,6 +17,7 @@ from console.views.common import call_and_redirect, call_service, organization_p
 from provisioning import selectors, services
 from provisioning.policy.sleep import needs_confirmation
 from provisioning.selectors import sleep as read
+from provisioning.selectors.costs import estimate_sleep
 from provisioning.services.cluster import sleep_requests
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -92,7 +93,13 @@ def when_unused(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRes
         if not ending and call_service(form, change) is not None:
             messages.success(request, "The sleep setting was saved.")
             return redirect("console:cluster_settings", cluster_id)
-    context = {"cluster": detail, "form": form, "obstacle": row.sleep_obstacle, "ending": ending}
+    context = {
+        "cluster": detail,
+        "form": form,
+        "obstacle": row.sleep_obstacle,
+        "ending": ending,
+        "cost": estimate_sleep(row),
+    }
     return render(request, "console/sleep/unused.html", context, status=status_of(form))
 
 
