@@ -257,14 +257,16 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
         return ConditionStatus.FALSE, "MajorityLost", observed.waits_for
     if observed.frozen_for:
         return ConditionStatus.FALSE, "Moving", f"The engine pauses for a move to another region. {message}".strip()
+    archive_failure = observed.archive_failure if desired.archives_log else ""
+    # A log that cannot be archived stays on disk, so that failure may be the cause of a shortage.
+    note = f" The log is not being archived. {archive_failure}" if archive_failure else ""
     if not observed.available:
+        if any(node.is_short for node in observed.nodes):
+            message += note
         return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message
     if observed.client_failure:
         return ConditionStatus.FALSE, _CLIENTS_CANNOT_CONNECT, observed.client_failure
-    archive_failure = observed.archive_failure if desired.archives_log else ""
     if observed.shortage:
-        # A log that cannot be archived stays on disk, so that failure may be the cause.
-        note = f" The log is not being archived. {archive_failure}" if archive_failure else ""
         return ConditionStatus.FALSE, _NEW_WORK_REJECTED, observed.shortage + note
     if archive_failure:
         return ConditionStatus.TRUE, ARCHIVE_FAILING, _describe_archive_failure(archive_failure)

@@ -52,6 +52,15 @@ def test_a_shortage_keeps_its_reason_during_maintenance_and_names_a_failing_arch
     assert available.message == "The disk is nearly full. The log is not being archived. The store is down."
 
 
+def test_a_single_nodes_shortage_names_a_failing_archive() -> None:
+    short = replace(HEALTHY.nodes[0], healthy=False, has_fault=True, has_caught_up=True)
+    observed = replace(HEALTHY, available=False, nodes=(short,), archive_failure="The store is down.")
+    target = replace(desired(), archives_log=True)
+    derived = derive(target, observed, None, deletion_requested=False, message="The disk is nearly full.")
+    [available] = (condition for condition in derived if condition.type is ConditionType.AVAILABLE)
+    assert available.message == "The disk is nearly full. The log is not being archived. The store is down."
+
+
 def test_an_engine_about_to_be_replaced_serves_and_is_not_up_to_date() -> None:
     conditions = conditions_by_type(desired(audience="a/2"), HEALTHY)
     assert conditions[ConditionType.AVAILABLE].status is ConditionStatus.TRUE
