@@ -416,6 +416,19 @@ def test_a_peak_of_memory_changes_nothing(world):
     assert world.row.size_id == "micro"
 
 
+def test_a_shortage_of_one_minute_restarts_nothing_and_soon_leaves_the_status(world):
+    start(world)
+    world.engine.needed_memory_mib = 1000
+    watch(world, 1, 60)
+    assert world.row.is_announced_unhealthy
+
+    world.engine.needed_memory_mib = 100
+    world.run(10)
+
+    assert (world.shown.is_available, world.row.is_announced_unhealthy) == (True, False)
+    assert world.engine.nodes[0].starts == 1
+
+
 def test_memory_grows_step_by_step_up_to_its_ceiling(world, built_in_sizes):
     start(world, max_size="small-plus")
     world.engine.needed_memory_mib = 350
@@ -500,9 +513,32 @@ def test_an_operation_that_is_late_is_reported_as_an_obstacle(world):
     assert world.row.growth_obstacles == {"disk": "health", "memory": "health"}
 
 
-def test_each_built_in_layout_has_a_size_with_more_memory():
-    memories = {}
-    for size in SIZES:
-        memories.setdefault((size.nodes, size.partitions, size.cells), set()).add(size.memory_mib)
+@pytest.mark.parametrize(
+    ("size", "larger"),
+    [
+        ("micro", "small"),
+        ("small", "small-plus"),
+        ("small-plus", "single-large"),
+        ("single-large", "single-4g"),
+        ("single-4g", "single-8g"),
+        ("resilient", "resilient-2g"),
+        ("resilient-plus", "resilient-plus-2g"),
+        ("resilient-6", "resilient-6-4g"),
+        ("resilient-10", "resilient-10-4g"),
+        ("resilient-2-cells", "resilient-2-cells-2g"),
+        ("resilient-4-cells", "resilient-4-cells-2g"),
+        ("multicore-8", "multicore-8-2g"),
+    ],
+)
+def test_each_size_of_release_0_4_gets_more_disk_and_more_memory(world, built_in_sizes, size, larger):
+    first = Size.objects.get(pk=size)
+    start(world, size, max_size=larger, max_disk_gib=2 * first.disk_mib // 1024)
+    world.engine.needed_memory_mib = first.memory_mib * 9 // 10
+    world.engine.needed_disk_mib = first.disk_mib * 3 // 4
 
-    assert min(map(len, memories.values())) > 1
+    watch(world)
+
+    nodes = world.engine.nodes.values()
+    assert (world.row.size_id, len(nodes)) == (larger, first.nodes)
+    assert min(node.settings.size.memory_mib for node in nodes) > first.memory_mib
+    assert min(node.disk_mib for node in nodes) >= 2 * first.disk_mib
