@@ -79,7 +79,7 @@ from flowplane_engine.core.tasks import user_tasks
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits import kept_messages
-from flowplane_engine.core.waits.backlogs import raise_expiry_incident
+from flowplane_engine.core.waits.backlog_expiries import raise_expiry_incident
 from flowplane_engine.core.waits.catching import EventCatcher
 from flowplane_engine.core.waits.conditions import Conditions
 from flowplane_engine.core.waits.kept_arrivals import take_room_report
@@ -186,6 +186,7 @@ class Engine:
     def _restart_ordering(self) -> None:
         self._catcher.turns.restart()
         self._catcher.retention.restart()
+        self._messages.backlogs.expiries.restart()
         self._due_items.housekeeping.paused_until.clear()
 
     def contain_failures(self, report: Callable[[Exception, str], None]) -> None:

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.partitioning import partition_of_key
-from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed, IncidentReason, Step
-from flowplane_engine.core.records.requests import ReportExpiry, Subscribe
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
+from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
+from flowplane_engine.core.records.requests import Subscribe
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
 from flowplane_engine.core.tables.instances import MessageSubscription
+from flowplane_engine.core.waits.backlog_expiries import BacklogExpiries
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 
@@ -28,8 +29,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.topics import Topic
 
 MESSAGES_AT_ONCE = 1000
-# A backlog that is being delivered is assumed to end within this time.
-MIN_QUEUED_MS: Final = 60_000
 
 
 @dataclass(slots=True)
@@ -56,8 +55,7 @@ class Backlogs:
         self._state = tokens.state
         # By partition: the number of the request that carries the end of its last portion.
         self._sent: dict[int, int] = {}
-        # The subscriptions on other partitions that have been told of an expiry since their last portion.
-        self._reported: set[int] = set()
+        self.expiries = BacklogExpiries(tokens)
 
     def take_portion(
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int = 0
@@ -65,7 +63,8 @@ class Backlogs:
         """Return the next messages after a key, and postpone the rest."""
         tokens = self._tokens
         key = subscription.key
-        self._reported.discard(key)
+        if key in self._state.backlogs:
+            self.expiries.note_progress(key, (subscription.name, subscription.correlation_key))
         messages: list[Message] = []
         while portion.is_full or not self._fill(messages, subscription, portion, after):
             if messages:
@@ -101,9 +100,9 @@ class Backlogs:
 
     def end(self, key: int) -> None:
         """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
-        if key in self._state.backlogs:
+        if (backlog := self._state.backlogs.get(key)) is not None:
             self._tokens.emit(BacklogEnded(key))
-            self._reported.discard(key)
+            self.expiries.note_progress(key, (backlog.name, backlog.correlation_key))
 
     def list_ready(self) -> Iterator[int]:
         """Return the keys of the subscriptions that can take a portion now, the longest waiting first."""
@@ -138,15 +137,12 @@ class Backlogs:
         backlog = state.backlogs.get(keys[0])
         if backlog is None or message.key <= backlog.after:
             return False
-        if message.expires_at >= state.now + MIN_QUEUED_MS:
-            return True
         if process_id in local:
             opened_at = local[process_id][backlog.key].opened_at
         else:
             opened_at = remote[process_id][backlog.key].opened_at
-        # A short-lived message must be kept beyond its expiry, in memory, and a stop may last for weeks.
-        # A subscription of an earlier release has no time, and would not find such a message.
-        return 0 < opened_at <= message.expires_at and self._is_moving(backlog.key)
+        # A subscription would not find a message that has expired before it began.
+        return opened_at <= message.expires_at
 
     def has_only_standing(self, topic: Topic) -> bool:
         """Return whether a topic has subscriptions, and all of them have a backlog that stands still."""
@@ -154,29 +150,13 @@ class Backlogs:
         if topic not in state.message_subscriptions and topic not in state.remote_subscriptions:
             return False
         keys = chain(state.message_subscriptions.get(topic, ()), state.remote_subscriptions.get(topic, ()))
-        return all(key in state.backlogs and not self._is_moving(key) for key in keys)
+        return all(key in state.backlogs and not self.is_moving(key) for key in keys)
 
-    def _is_moving(self, key: int) -> bool:
+    def is_moving(self, key: int) -> bool:
+        """Return whether a subscription's backlog is being delivered, and so ends without a person."""
         return self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(key)
 
-    def owes(self, message: Message) -> bool:
-        """Return whether an expired message must stay, because a backlog has not reached it yet."""
-        is_short_lived = message.expires_at - message.published_at < MIN_QUEUED_MS
-        return any(is_short_lived or self._is_moving(key) for key in self._list_missing(message))
-
-    def report_expiry(self, message: Message) -> None:
-        """Tell each instance whose backlog has stood still for so long that this message expires."""
-        tokens = self._tokens
-        for key in self._list_missing(message):
-            if partition_of_key(key) == self._state.partition:
-                raise_expiry_incident(tokens, key)
-            elif key not in self._reported and tokens.can_use_format(OUTAGES_FORMAT):
-                require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
-                tokens.send(partition_of_key(key), ReportExpiry(key))
-                self._reported.add(key)
-                tokens.on_rollback(self._reported.discard, key)
-
-    def _list_missing(self, message: Message) -> list[int]:
+    def list_missing(self, message: Message) -> list[int]:
         """Return the keys of the subscriptions whose backlogs have yet to deliver a message."""
         state = self._state
         topic = (message.name, message.correlation_key)
@@ -192,17 +172,6 @@ class Backlogs:
             if subscription.process_id not in message.received_by and not has_full_receiver(state, backlog):
                 keys.append(key)
         return keys
-
-
-def raise_expiry_incident(tokens: Tokens, key: int) -> None:
-    """Let a person know that a subscription of this partition has missed messages of its backlog."""
-    subscription = tokens.state.find_wait(key)
-    if isinstance(subscription, MessageSubscription):
-        reason = (
-            f"The instance has missed messages named {subscription.name!r}: they expired while it was stopped or the "
-            "node's memory was full. Let it continue, have the missing ones sent again, and resolve this incident."
-        )
-        tokens.raise_incident(subscription.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, key)
 
 
 def is_stopped(state: State, key: int) -> bool:

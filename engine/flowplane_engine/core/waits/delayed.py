@@ -44,6 +44,9 @@ def list_available(
     state = tokens.state
     topic = (subscription.name, subscription.correlation_key)
     at = min(subscription.opened_at or state.now, state.now)
+    if not subscription.opened_at and subscription.key in state.backlogs:
+        # A subscription of an earlier release has no time, but its backlog begins with the messages that it found.
+        return state.list_buffered(subscription.process_id, topic, after=after, count=count, at=1)
     if isinstance(subscription, Subscribe):
         cause = subscription.cause
         if cause is None and not (after or tokens.cells.lacks_subscriptions or tokens.moments.is_late(at)):

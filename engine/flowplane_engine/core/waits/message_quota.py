@@ -20,12 +20,25 @@ if TYPE_CHECKING:
 # Beyond this share, the quota is reserved for names that use little of it, so a misspelt name cannot block the others.
 SHARE_FOR_ANY_NAME: Final = 0.9
 _SMALL_SHARE: Final = 0.05
+# Spared events are never paged out. All partitions together may fill this much memory with each kind of them.
+MAX_SPARED_BYTES: Final = 8 * MEGABYTE
+# Spared messages count towards the quota of buffered messages, and must leave much of it to others.
+_QUOTA_DIVISOR: Final = 4
 
 
-def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool) -> dict[str, int] | None:
+def find_spared_room(tokens: Tokens) -> int:
+    """Return how many bytes of past events a partition may spare for instances that wait for a person."""
+    quota = tokens.budgets.limits.message_megabytes * MEGABYTE
+    return min(MAX_SPARED_BYTES, quota // _QUOTA_DIVISOR) // tokens.state.partitions
+
+
+def check_message(
+    tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool, is_queued: bool = False
+) -> dict[str, int] | None:
     """Raise `CommandRejected` if a message does not fit into the memory or the quota.
 
     A message that an instance waits for is preferred, because it helps that instance to end.
+    `is_queued` says that it can only join backlogs which stand still.
     The result is that of `find_full_receivers`, if there can be any.
     """
     state = tokens.state
@@ -36,7 +49,9 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
         if state.suspended or (remote_receivers and _may_be_full(remote_receivers)):
             full = find_full_receivers(state, topic)
             if full and _are_all_receivers(state, topic, full):
-                check_buffering(tokens, topic, is_kept=True)
+                _check_buffering(tokens, topic, is_kept=True)
+        if is_queued:
+            _check_buffering(tokens, topic, is_kept=True, why="The instance that waits for this message is held up")
         if tokens.cells.full_outboxes:
             _check_outboxes(tokens, topic)
         if memory_limits.max_growth is not None:
@@ -49,7 +64,7 @@ def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bo
                 size += BYTES_OF_NEW_WORK
             memory_limits.check_growth(size)
     else:
-        check_buffering(tokens, topic, is_kept=is_kept)
+        _check_buffering(tokens, topic, is_kept=is_kept)
     return full
 
 
@@ -58,7 +73,7 @@ def _are_all_receivers(state: State, topic: Topic, full: dict[str, int]) -> bool
     return waiting == full.keys()
 
 
-def check_buffering(
+def _check_buffering(
     tokens: Tokens, topic: Topic, *, is_kept: bool, why: str = "No instance waits for this message"
 ) -> None:
     """Raise `CommandRejected` if there is no room for a message that no running instance takes now."""

@@ -36,11 +36,11 @@ from flowplane_engine.core.tables.holds import find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription, check_not_suspended
 from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
-from flowplane_engine.core.waits.backlogs import MIN_QUEUED_MS, Backlogs, Portion
+from flowplane_engine.core.waits.backlogs import Backlogs, Portion
 from flowplane_engine.core.waits.delayed import find_cause, list_available, may_lack_message
 from flowplane_engine.core.waits.kept_arrivals import check_direct_message, has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
-from flowplane_engine.core.waits.message_quota import check_buffering, check_message
+from flowplane_engine.core.waits.message_quota import check_message
 from flowplane_engine.core.waits.suspending import list_waits, stop_for_dropped_event
 
 if TYPE_CHECKING:
@@ -96,10 +96,10 @@ class MessageBroker:
             )
         state.pages.load_subscribers((name, correlation_key))
         is_kept = ttl_ms > 0 or self._retention.is_stalled
-        full_receivers = check_message(self._tokens, (name, correlation_key), variables, is_kept=is_kept)
-        if state.backlogs and ttl_ms >= MIN_QUEUED_MS and self.backlogs.has_only_standing((name, correlation_key)):
-            why = "The instance that waits for this message is held up"
-            check_buffering(self._tokens, (name, correlation_key), is_kept=True, why=why)
+        is_queued = bool(state.backlogs) and self.backlogs.has_only_standing((name, correlation_key))
+        full_receivers = check_message(
+            self._tokens, (name, correlation_key), variables, is_kept=is_kept, is_queued=is_queued
+        )
         # One instance of each process gets it.
         processes = {
             *state.message_subscriptions.by_process((name, correlation_key)),
@@ -125,12 +125,16 @@ class MessageBroker:
         return message.key
 
     def expire(self, message: Message) -> None:
-        """Drop a message whose time is over, unless a delayed subscription may need it."""
-        if self._retention.may_be_needed(message) or (self._state.backlogs and self.backlogs.owes(message)):
+        """Drop a message whose time is over, unless a delayed subscription or a backlog may need it."""
+        if self._retention.may_be_needed(message):
             self._retention.keep_message(message)
             return
-        if self._state.backlogs:
-            self.backlogs.report_expiry(message)
+        if self._state.backlogs and (missing := self.backlogs.list_missing(message)):
+            if any(map(self.backlogs.is_moving, missing)):
+                self._retention.keep_message(message)
+                return
+            if self.backlogs.expiries.spare(message, missing):
+                return
         self._tokens.emit(MessageExpired(message.key))
 
     def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:

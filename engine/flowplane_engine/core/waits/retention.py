@@ -17,6 +17,7 @@ from flowplane_engine.core.records.events import SignalKept
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.waits import suspension_marks as marks
 from flowplane_engine.core.waits.backlogs import is_stopped
+from flowplane_engine.core.waits.message_quota import find_spared_room
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -27,10 +28,6 @@ ROUND_MS: Final = 5000
 _UNNOTICED_OUTAGE_MS: Final = 10_000
 # Kept signals are never paged out. All partitions together may fill this much memory with them.
 _MAX_SIGNAL_BYTES: Final = 32 * MEGABYTE
-# The same for spared messages, and again for spared signals. What goes beyond it leaves a mark.
-MAX_SPARED_BYTES: Final = 8 * MEGABYTE
-# Spared messages count towards the quota of buffered messages, and must leave most of it to others.
-_QUOTA_DIVISOR: Final = 4
 # While only spared events are left, the rounds are this much further apart.
 _REST_MS: Final = 600_000
 
@@ -230,8 +227,7 @@ class Retention:
 
     def _drop_spared(self, needed_since: int) -> None:
         state = self._state
-        quota = self._tokens.budgets.limits.message_megabytes * MEGABYTE
-        room = min(MAX_SPARED_BYTES, quota // _QUOTA_DIVISOR) // state.partitions
+        room = find_spared_room(self._tokens)
         dropped = []
         while self._spared:
             key, (expires_at, *_) = next(iter(self._spared.items()))

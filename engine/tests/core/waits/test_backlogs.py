@@ -8,9 +8,9 @@ from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import MessageCorrelated
 from flowplane_engine.core.rejections import CommandRejected
-from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT
+from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT, OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import Incident
-from flowplane_engine.core.waits import backlogs
+from flowplane_engine.core.waits import backlogs, message_quota
 from tests.core.paging import Stores, page_out
 from tests.core.partitions import Partitions, key_at
 from tests.core.scenario import Scenario
@@ -190,12 +190,19 @@ def test_another_partition_gets_a_portion_when_it_has_the_one_before():
     assert not cluster.leaders[2].state.backlogs
 
 
-def stop_with_backlog(partition):
+def share_node(cluster, common_format):
+    states = [it.state for it in cluster.leaders.values()]
+    for leader in cluster.leaders.values():
+        leader.take_over(MemoryLimits(), StaticHost(states, common_format=common_format))
+
+
+def stop_with_backlog(partition, common_format=OUTAGES_FORMAT):
     """Return a cluster whose instance on this partition is stopped, and the key of its messages on partition 2."""
-    cluster, key = Partitions(MODEL, partitions=2), key_at(2, partitions=2)
+    cluster, key = Partitions(partitions=2), key_at(2, partitions=2)
+    share_node(cluster, common_format)
+    cluster.do(1, "deploy", [("model.bpmn", MODEL)])
     cluster.do(1, "set_limits", {"instance_megabytes": 1})
     cluster.settle()
-    cluster.leaders[2].take_over(MemoryLimits(), StaticHost([it.state for it in cluster.leaders.values()]))
     for number in range(2 * PORTION):
         cluster.publish("paid", key, {"number": number, "text": "x" * (MEGABYTE // 3)}, ttl=600)
     cluster.start(partition, {"order": key})
@@ -231,27 +238,103 @@ def let_continue(cluster, partition):
     return [json.loads(engine.job_variables(job))["mine"] for job in jobs]
 
 
-@pytest.mark.parametrize("partition", [1, 2])
-def test_a_new_message_waits_behind_the_backlog_of_a_stopped_instance(partition):
-    cluster, key = stop_with_backlog(partition)
-
-    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=60)
-
-    assert let_continue(cluster, partition) == list(range(2 * PORTION + 1))
+@pytest.fixture
+def no_room(monkeypatch):
+    monkeypatch.setattr(message_quota, "MAX_SPARED_BYTES", 0)
 
 
 @pytest.mark.parametrize("partition", [1, 2])
-def test_a_stopped_instance_gets_a_message_that_cannot_wait(partition):
+@pytest.mark.parametrize("ttl", [0, 59, 600])
+def test_a_new_message_waits_behind_the_backlog_of_a_stopped_instance(partition, ttl):
     cluster, key = stop_with_backlog(partition)
 
-    cluster.publish("paid", key, {"number": -1}, ttl=59)
-    cluster.settle()
+    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=ttl)
     wait_for_hours(cluster)
 
-    assert -1 in let_continue(cluster, partition)
+    assert let_continue(cluster, partition) == list(range(2 * PORTION + 1))
+    assert list_incidents(cluster, partition) == []
+
+
+def test_a_new_leader_spares_an_expired_backlog_too():
+    cluster, _ = stop_with_backlog(2)
+    wait_for_hours(cluster)
+
+    cluster.crash(2)
+    wait_for_hours(cluster)
+
+    assert let_continue(cluster, 2) == list(range(2 * PORTION))
+
+
+def test_a_subscription_of_an_earlier_release_gets_its_expired_backlog():
+    scenario = buffer(PORTION + 1, checks_each_command=False)
+    scenario.start({"order": "a"})
+    (subscription,) = scenario.engine.state.message_subscriptions["paid", "a"].values()
+    subscription.opened_at = 0
+
+    scenario.publish("paid", "a", {"number": PORTION + 1}, ttl=0)
+    scenario.wait(0)
+
+    assert received(scenario) == list(range(PORTION + 2))
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_an_expired_backlog_causes_no_work_while_it_stands_still(partition):
+    cluster, _ = stop_with_backlog(partition)
+
+    wait_for_hours(cluster)
+
+    assert len(cluster.leaders[2].state.messages) == PORTION
+    assert cluster.leaders[2].next_due() is None
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_an_expired_backlog_is_dropped_after_its_delivery(partition):
+    cluster, _ = stop_with_backlog(partition)
+    wait_for_hours(cluster)
+
+    let_continue(cluster, partition)
+    wait_for_hours(cluster)
+
     assert len(cluster.leaders[2].state.messages) == 0
 
 
+@pytest.mark.parametrize("partition", [1, 2])
+def test_an_expired_backlog_is_dropped_with_its_instance(partition):
+    cluster, _ = stop_with_backlog(partition)
+    wait_for_hours(cluster)
+
+    cluster.do(partition, "cancel_instance", *cluster.leaders[partition].state.stopped)
+    wait_for_hours(cluster)
+
+    assert len(cluster.leaders[2].state.messages) == 0
+
+
+def test_only_the_oldest_expired_messages_are_spared_beyond_the_limit(monkeypatch):
+    # Each of the two partitions gets room for two messages.
+    monkeypatch.setattr(message_quota, "MAX_SPARED_BYTES", 3 * MEGABYTE // 2)
+    cluster, _ = stop_with_backlog(2)
+
+    wait_for_hours(cluster)
+
+    assert let_continue(cluster, 2) == list(range(PORTION + 2))
+    assert len(list_incidents(cluster, 2)) == 1
+
+
+@pytest.mark.usefixtures("no_room")
+def test_an_expiry_during_an_upgrade_is_reported_after_it():
+    cluster, _ = stop_with_backlog(1, common_format=OUTAGES_FORMAT - 1)
+    wait_for_hours(cluster)
+    assert cluster.leaders[2].state.format < OUTAGES_FORMAT
+    assert len(cluster.leaders[2].state.messages) == 1
+
+    share_node(cluster, OUTAGES_FORMAT)
+    wait_for_hours(cluster)
+
+    (expiry,) = (it for it in list_incidents(cluster, 1) if not it.stops_tree)
+    assert "has missed messages named 'paid'" in expiry.message
+
+
+@pytest.mark.usefixtures("no_room")
 @pytest.mark.parametrize("partition", [1, 2])
 def test_a_stopped_instance_gets_one_incident_when_its_backlog_expires(partition):
     cluster, _ = stop_with_backlog(partition)
@@ -263,6 +346,7 @@ def test_a_stopped_instance_gets_one_incident_when_its_backlog_expires(partition
     assert len(cluster.leaders[2].state.messages) == 0
 
 
+@pytest.mark.usefixtures("no_room")
 @pytest.mark.parametrize("partition", [1, 2])
 def test_an_instance_takes_messages_again_after_the_incident_of_an_expiry(partition):
     cluster, key = stop_with_backlog(partition)

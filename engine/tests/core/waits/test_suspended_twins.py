@@ -107,7 +107,7 @@ def walk(file, plan, partitions):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_events_and_deadlines_take_the_path_of_the_twin(seed, partitions, has_room, monkeypatch):
     if not has_room:
-        monkeypatch.setattr("flowplane_engine.core.waits.retention.MAX_SPARED_BYTES", 0)
+        monkeypatch.setattr("flowplane_engine.core.waits.message_quota.MAX_SPARED_BYTES", 0)
     # All partitions have one clock here, so even a millisecond is a real delay.
     monkeypatch.setattr("flowplane_engine.core.flow.moments.PUNCTUAL_MS", 1)
     random = Random(seed)
