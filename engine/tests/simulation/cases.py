@@ -50,6 +50,12 @@ _RESTED = (
     b.catch("first", _PAID),
     [b.boundary("deadline", "limited", b.timer(f"PT{1 + JOB_SECONDS}S")), b.end("late")],
 )
+_TIMED = (
+    b.start(),
+    b.subprocess("limited", b.start("begin"), b.catch("pause", _DEADLINE), b.catch("rest", b.timer("PT1S"))),
+    b.end(),
+    [b.boundary("deadline", "limited", b.timer('=duration(deadline) + duration("PT4S")')), b.end("late")],
+)
 # For each kind of case, its process and what clients send to it, in this order.
 KINDS = {
     "wait": ((b.start(), b.catch("first", _PAID), b.end()), ["paid"]),
@@ -68,6 +74,7 @@ KINDS = {
     "urged": ((*_limit(_WORK, interrupting=False), _WITHDRAWAL), ["complete"]),
     "postponed": ((b.start(), b.catch("first", _PAID), _MANY_STEPS, *_race(_SENT)[1:]), ["paid", "sent"]),
     "rested": (_RESTED, ["paid"]),
+    "timed": (_TIMED, []),
 }
 # A pause would hide the jobs of the other kinds, or stop their work at any step. A call would be paused with "wait".
 PAUSABLE = KINDS.keys() - {"worked", "urged", "postponed", "rested", "wait"}

@@ -24,8 +24,9 @@ def test_a_seed_repeats_every_record_at_the_same_time():
         ("waits.unheard.Unheard.find", "gateway", "took another path"),
         ("limits.share_division._count_reserves", "wait", "jobs waiting"),
         ("waits.late_jobs._limits", "rested", "no worker had time"),
+        ("flow.race_facts._has_racing_timers", "timed", "took another path"),
     ],
-    ids=["timers do not wait", "cells keep no share", "late jobs get no time"],
+    ids=["timers do not wait", "cells keep no share", "late jobs get no time", "timers alone do not catch up"],
 )
 @pytest.mark.faults
 def test_the_seeds_find_a_defect(monkeypatch, defect, kind, violation):

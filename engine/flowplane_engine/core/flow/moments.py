@@ -157,7 +157,7 @@ class Moments(dict[int, Moment]):
 
     def end_branch(self, instance: ElementInstance) -> None:
         """Note that a join or scope has got one of its tokens. A late one must not backdate its end."""
-        if not find_race_facts(instance.root.element.process).listens:
+        if not find_race_facts(instance.root.element.process).has_races:
             return
         time = self.find_time(instance)
         if not self.is_late(time):

@@ -96,7 +96,7 @@ class DelayedSteps:
         # The outage may have begun only after the step was postponed.
         time = find_firing_time(state, wait)
         is_delayed = moments.is_late(time) and time > state.untimed_changes.find_last(root.key)
-        if is_delayed and moments.catches_up(root, time) and find_race_facts(root.element.process).listens:
+        if is_delayed and moments.catches_up(root, time) and find_race_facts(root.element.process).has_races:
             moments[root.key] = Moment(time)
         return None
 

@@ -70,7 +70,7 @@ class Turns:
         self._tokens = tokens
         self._state = tokens.state
         self._versions = 0
-        self._has_listeners = False
+        self._has_races = False
         self.restart()
 
     def restart(self) -> None:
@@ -96,9 +96,9 @@ class Turns:
             return False
         if self._versions != len(state.processes):
             self._versions = len(state.processes)
-            self._has_listeners |= any(find_race_facts(process).listens for process in state.latest.values())
-        may_listen = self._has_listeners or state.message_subscriptions or state.remote_subscriptions
-        return bool(may_listen) and self._tokens.can_use_format(OUTAGES_FORMAT)
+            self._has_races |= any(find_race_facts(process).has_races for process in state.latest.values())
+        may_race = self._has_races or state.message_subscriptions or state.remote_subscriptions
+        return bool(may_race) and self._tokens.can_use_format(OUTAGES_FORMAT)
 
     def raise_format(self) -> None:
         """Raise the data format if `should_raise_format` says so."""
@@ -112,7 +112,7 @@ class Turns:
         state = self._state
         root = timer.owner.root
         is_behind = timer.is_held or timer.due < root.resumed_at
-        if root.key in state.processes or not (is_behind or find_race_facts(root.element.process).listens):
+        if root.key in state.processes or not (is_behind or find_race_facts(root.element.process).has_races):
             return True
         turn = self._find_timer_turn(timer)
         may_wait = state.outboxes or state.holds or is_behind or self._tokens.moments.is_in_outage(timer.due, root.key)
@@ -230,7 +230,7 @@ class Turns:
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and held events that must come before an instance's end."""
         root = instance.root
-        if not (root.resumed_at or find_race_facts(root.element.process).listens) or instance.is_cancelled:
+        if not (root.resumed_at or find_race_facts(root.element.process).has_races) or instance.is_cancelled:
             return []
         moments = self._tokens.moments
         rivals = list_rivals_of_end(instance)

@@ -65,15 +65,16 @@ MODELS = {
 }
 
 
-def begin(steps, partitions=3, partition=AWAY):
-    file = model(b.catch("pause", DEADLINE), *steps, handler(A, interrupting=False))
+def begin(steps, partitions=3, partition=AWAY, *, has_handler=True):
+    handlers = [handler(A, interrupting=False)] if has_handler else []
+    file = model(b.catch("pause", DEADLINE), *steps, *handlers)
     cluster = Outages(model(*WORK, process_id="child"), file, partitions=partitions)
     cluster.start(partition, {"id": KEY})
     return cluster
 
 
-def walk(steps, work_seconds, published_at, *, partition, partitions, reply_seconds=2):
-    cluster = begin(steps, partitions, partition)
+def walk(steps, work_seconds, published_at, *, partition, partitions, reply_seconds=2, has_handler=True):
+    cluster = begin(steps, partitions, partition, has_handler=has_handler)
     taken_at = {}
     for second in range(140):
         cluster.down = {partition} if partitions > 1 and second in OUTAGE else set()
@@ -107,6 +108,16 @@ def test_late_work_takes_the_same_path_as_without_the_outage(name, work_seconds,
     expected = walk(MODELS[name], work_seconds, published_at, partition=1, partitions=1)
 
     path = walk(MODELS[name], work_seconds, published_at, partition=AWAY, partitions=3)
+
+    assert path == expected
+
+
+@pytest.mark.parametrize("name", ["a scope", "a reminder", "a termination", "two deadlines", "a timer after the job"])
+@pytest.mark.parametrize("work_seconds", [3, 25])
+def test_late_work_keeps_its_path_in_a_process_without_messages(name, work_seconds):
+    expected = walk(MODELS[name], work_seconds, None, partition=1, partitions=1, has_handler=False)
+
+    path = walk(MODELS[name], work_seconds, None, partition=AWAY, partitions=3, has_handler=False)
 
     assert path == expected
 

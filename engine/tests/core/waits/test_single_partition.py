@@ -53,13 +53,32 @@ def test_an_event_wins_that_comes_before_the_overdue_timers_have_fired(event):
 
 def test_a_late_job_gets_the_time_that_was_left():
     work = b.subprocess("all", b.start("begin"), REST, WORK)
-    cluster = begin(model(PAUSE, *limit(work), b.catch("a", A)))
+    cluster = begin(model(PAUSE, *limit(work), b.service_task("next")))
     stand_still(cluster)
     cluster.run(10)
 
     complete(cluster)
 
     assert cluster.path[-2:] == ["work", "all"]
+
+
+@pytest.mark.parametrize("interrupting", [True, False], ids=["deadline", "reminder"])
+def test_two_timers_that_fit_into_a_deadline_beat_it(interrupting):
+    cluster = begin(model(*limit(b.subprocess("all", b.start("begin"), PAUSE, REST), interrupting=interrupting)))
+    stand_still(cluster)
+
+    cluster.run(20)
+
+    assert cluster.path == ["start", "begin", "pause", "rest", "all", "process"]
+
+
+def test_timers_without_a_deadline_keep_their_distance():
+    cluster = begin(model(PAUSE, REST))
+    stand_still(cluster)
+
+    cluster.run(9)
+
+    assert cluster.path == ["start", "pause"]
 
 
 @pytest.mark.parametrize(
