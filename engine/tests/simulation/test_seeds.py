@@ -24,7 +24,7 @@ def test_a_seed_repeats_every_record_at_the_same_time():
         ("waits.unheard.Unheard.find", "gateway", "took another path"),
         ("limits.share_division._count_reserves", "wait", "jobs waiting"),
         ("waits.late_jobs._limits", "rested", "no worker had time"),
-        ("flow.race_facts._has_racing_timers", "timed", "took another path"),
+        ("flow.race_facts._has_several_timers", "timed", "took another path"),
     ],
     ids=["timers do not wait", "cells keep no share", "late jobs get no time", "timers alone do not catch up"],
 )

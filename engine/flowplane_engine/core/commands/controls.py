@@ -44,5 +44,5 @@ def adopt_controls(tokens: Tokens, controls: Controls) -> None:
         if before != after:
             require_format(tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             tokens.emit(LedgerReset())
-        tokens.emit(ControlsChanged(controls))
+        tokens.emit(ControlsChanged(controls, tokens.state.now))
         tokens.budgets.read_limits()

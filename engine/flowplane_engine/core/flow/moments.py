@@ -42,8 +42,10 @@ class Moments(dict[int, Moment]):
         self._state = state
         self._emit = emit
         self._can_catch_up = can_catch_up
-        # The waits that begin in the past, each with the delay of its tree's timers.
+        # The waits that begin in the past, each timer with its delay.
         self._backdated: list[tuple[Wait, int]] = []
+        # The keys of the trees whose present steps have evaluated `now()`.
+        self.clock_readers: set[int] = set()
 
     def find_time(self, instance: ElementInstance) -> int:
         """Return the time at which an instance moves."""
@@ -87,14 +89,29 @@ class Moments(dict[int, Moment]):
             return state.now
         return moment.time if self.catches_up(owner, moment.time) else state.now
 
+    def find_start_of(self, element: Element, owner: ElementInstance) -> int:
+        """Return from when one new timer counts.
+
+        `now()` is the present. A duration such as `deadline - now()` would end too early if it began in the past.
+        """
+        event = element.event
+        assert event is not None
+        is_computed = event.timer_kind is not TimerKind.DATE and not event.timer.is_constant
+        if is_computed and owner.root.key in self.clock_readers:
+            return self._state.now
+        return self.find_timer_start(owner)
+
     def note_wait(self, wait: Wait) -> None:
         """Remember a new timer or subscription that begins in the past, because `end` may count it as late work."""
         moment = self.get(wait.owner.root.key)
         if moment is None or not self.is_late(moment.time):
             return
-        if isinstance(wait, Timer) and self.is_in_outage(moment.time, wait.owner.root.key):
-            self._raise_format()
-        self._backdated.append((wait, self._state.now - self.find_timer_start(wait.owner)))
+        delay = 0
+        if isinstance(wait, Timer):
+            delay = self._state.now - self.find_start_of(wait.element, wait.owner)
+            if self.is_in_outage(moment.time, wait.owner.root.key):
+                self._raise_format()
+        self._backdated.append((wait, delay))
         if moment.worked_since and not isinstance(wait, Timer):
             # A reply that is buffered already arrives before `end`.
             self._note_delay(wait.owner)
@@ -123,6 +140,7 @@ class Moments(dict[int, Moment]):
             self._backdated.clear()
             for owner in owners:
                 self._note_delay(owner)
+        self.clock_readers.clear()
         self.clear()
 
     def _note_delay(self, owner: ElementInstance) -> None:
@@ -138,7 +156,11 @@ class Moments(dict[int, Moment]):
 
     def find_cycle_time(self, timer: Timer) -> int:
         """Return the time after which a cycle repeats. A short one makes up for the repetitions that it has missed."""
-        moment = self.get(timer.owner.root.key)
+        root = timer.owner.root
+        # Without events that could fall between them, a burst of reminders would only be a nuisance.
+        if timer.due > root.resumed_at and not find_race_facts(root.element.process).listens:
+            return self._state.now
+        moment = self.get(root.key)
         if 0 < timer.repetitions <= _MAX_MISSED_ROUNDS and not (moment and moment.worked_since):
             return self.find_timer_start(timer.owner)
         return self._state.now

@@ -17,12 +17,13 @@ class RaceFacts(NamedTuple):
     """The facts of one version. Elements are named by their indexes, so that the cache keeps no model alive.
 
     Attributes:
-        has_races: a delay can change an instance's path. It may wait for a message or signal, itself or in a process
-            that it calls, or a deadline may pass while it waits for another timer.
+        listens: an instance may wait for a message or signal, itself or in a process that it calls.
+        has_races: a delay can change an instance's path, because it listens or has several timers.
         disruptive: the elements whose token can go on to end a parallel branch, or to decide by its variables.
         last_joins: for an element, the joins behind which its token can end the branches that do not meet there.
     """
 
+    listens: bool
     has_races: bool
     disruptive: frozenset[int]
     last_joins: dict[int, set[int]]
@@ -37,8 +38,9 @@ def find_race_facts(process: Process) -> RaceFacts:
     if facts is None:
         elements = [process.root, *filter(None, process.elements)]
         disruptive, last_joins = _find_disruptive(elements)
-        has_races = any(map(_listens, elements)) or _has_racing_timers(elements, disruptive)
-        facts = RaceFacts(has_races, frozenset(it.index for it in disruptive), last_joins)
+        listens = any(map(_listens, elements))
+        has_races = listens or _has_several_timers(elements)
+        facts = RaceFacts(listens, has_races, frozenset(it.index for it in disruptive), last_joins)
         _facts[process] = facts
     return facts
 
@@ -59,16 +61,9 @@ def _listens(element: Element) -> bool:
     return element.call is not None or any(it.event and it.event.type in _PUBLISHED for it in element.catches)
 
 
-def _has_racing_timers(elements: list[Element], disruptive: set[Element]) -> bool:
-    """Timers that only follow one another lead along the same path, however late they fire."""
-    timers = set()
-    has_deadline = False
-    for element in elements:
-        for catcher in element.catches:
-            if catcher.event is not None and catcher.event.type is EventType.TIMER:
-                timers.add(catcher)
-                has_deadline |= catcher is not element or catcher in disruptive
-    return has_deadline and len(timers) > 1
+def _has_several_timers(elements: list[Element]) -> bool:
+    timers = {it for element in elements for it in element.catches if it.event and it.event.type is EventType.TIMER}
+    return len(timers) > 1
 
 
 def _find_disruptive(elements: list[Element]) -> tuple[set[Element], dict[int, set[int]]]:

@@ -82,6 +82,8 @@ class ControlsChanged(Event, tag=41):
     """A process was paused or resumed, or a limit has changed. These are all controls."""
 
     controls: Controls
+    # A replica learns the time of a batch only after its events. Release 1.8.0 leaves this at 0.
+    changed_at: int = 0
 
 
 class LogPurged(Event, tag=42):
@@ -113,12 +115,17 @@ class SignalContinued(Event, tag=44):
 
 
 class BacklogPostponed(Event, tag=73):
-    """A subscription, here or on another partition, is owed the buffered messages after the key `after`."""
+    """A subscription, here or on another partition, is owed the buffered messages after the key `after`.
+
+    Attributes:
+        since: it is owed none that expired before this time of this partition's clock. Release 1.8.0 leaves it at 0.
+    """
 
     key: int
     name: str
     correlation_key: str
     after: int
+    since: int = 0
 
 
 class BacklogEnded(Event, tag=74):

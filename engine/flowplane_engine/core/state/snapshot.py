@@ -80,6 +80,7 @@ def list_memory(state: State) -> rows.Tables:
         changes=state.changes,
         import_ledger=state.import_ledger,
         deployments=list(state.deployments.values()),
+        untimed_change_at=state.untimed_changes.for_all,
     )
 
 
@@ -109,6 +110,7 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
         make_room(_ROW_BYTES)
     # Loading the controls and incidents has paused nothing.
     state.untimed_changes.clear()
+    state.untimed_changes.for_all = tables.untimed_change_at
     return state
 
 

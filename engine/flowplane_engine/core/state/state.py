@@ -437,6 +437,8 @@ class State:
         self.untimed_changes.set_clock_back(event.milliseconds)
         pauses = tuple(pause.shift(event.milliseconds) for pause in self.controls.pauses)
         self.controls = replace(self.controls, pauses=pauses)
+        for key, backlog in self.backlogs.items():
+            self.backlogs[key] = replace(backlog, since=max(backlog.since - event.milliseconds, 0))
         self.job_shares.set_clock_back(event.milliseconds)
         self.start_keys.set_clock_back(event.milliseconds)
 
@@ -561,7 +563,8 @@ class State:
         instance.child_index = None
         instance.open_joins = None
         if self.paused:
-            self._update_holds([instance] if instance.top else instance.walk(), instance.root.key)
+            self.untimed_changes.note(instance.root.key, self.now, self.instances)
+            self._update_holds([instance] if instance.top else instance.walk())
 
     # Waits ------------------------------------------------------------------------------------------------------------
 
@@ -574,7 +577,7 @@ class State:
         (owner.top or owner).tree_size += wait.size
         if type(wait) is Incident and wait.stops_tree:
             self.stopped.add(wait.wait_key)
-            self._update_holds(wait.owner.walk(), wait.wait_key)
+            self._update_stop(wait)
 
     def _end_wait(self, event: e.WaitEnded | e.JobCancelled | e.JobDenied) -> None:
         wait = self.waits.pop(event.key)
@@ -584,9 +587,16 @@ class State:
         else:
             wait.owner.waits = tuple(other for other in waits if other is not wait)
             if type(wait) is Incident and isinstance(blocked := self.waits.get(wait.wait_key), MessageSubscription):
-                # The subscription begins anew, and must not continue from the time before its incident.
-                blocked.opened_at = 0
+                self._unblock(blocked)
         self.remove_from_index(wait)
+
+    def _unblock(self, subscription: MessageSubscription) -> None:
+        """The tree must not continue from the time before the subscription's incident."""
+        if subscription.is_once:
+            subscription.opened_at = 0
+        else:
+            # Without its time, it would lose the expired messages of its backlog.
+            self.untimed_changes.note(subscription.owner.root.key, self.now, self.instances)
 
     def remove_from_index(self, wait: Wait) -> None:
         """Forget a wait that has left `waits`."""
@@ -603,7 +613,7 @@ class State:
             case Incident(stops_tree=True):
                 self.stopped.discard(wait.wait_key)
                 self.erased_roots.discard(wait.wait_key)
-                self._update_holds(wait.owner.walk(), wait.wait_key)
+                self._update_stop(wait)
             case MessageSubscription():
                 self.message_subscriptions.remove((wait.name, wait.correlation_key), wait.key)
             case SignalSubscription():
@@ -904,7 +914,7 @@ class State:
         root.tree_size += root.size - before
         self.suspended.pop(root.key, None)
         self.index_root(root)
-        self._update_holds(root.walk(), is_timed=True)
+        self._update_holds(root.walk())
 
     def _change_controls(self, event: e.ControlsChanged) -> None:
         ids = self.paused.symmetric_difference(event.controls.paused)
@@ -916,11 +926,15 @@ class State:
             for instance in self.instances.values()
             if instance.element.process.id in ids or instance.root.element.id in ids
         )
-        self._update_holds(affected, is_timed=bool(event.controls.pauses))
+        if ids and not event.controls.pauses:
+            self.untimed_changes.note(0, event.changed_at, self.instances)
+        self._update_holds(affected)
 
-    def _update_holds(self, instances: Iterable[ElementInstance], root_key: int = 0, *, is_timed: bool = False) -> None:
-        if not is_timed:
-            self.untimed_changes.note(root_key, self.now, self.instances)
+    def _update_stop(self, incident: Incident) -> None:
+        self.untimed_changes.note(incident.wait_key, self.now, self.instances)
+        self._update_holds(incident.owner.walk())
+
+    def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
         for instance in instances:
             is_held = self.is_held(instance)
             for wait in instance.waits:

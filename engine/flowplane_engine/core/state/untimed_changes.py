@@ -11,10 +11,11 @@ _FEW_TREES: Final = 1000
 
 
 class UntimedChanges:
-    """The time of the last change for all trees, and the later ones for single trees. No snapshot has them.
+    """The time of the last change for all trees, and the later ones for single trees.
 
     Attributes:
         count: how many changes there were, which tells a reader that something has changed.
+        for_all: the only time that snapshots have. The overdue timers of a single tree fire at once.
     """
 
     def __init__(self) -> None:
@@ -23,7 +24,7 @@ class UntimedChanges:
 
     def clear(self) -> None:
         """Forget all changes."""
-        self._for_all = 0
+        self.for_all = 0
         self._by_tree: dict[int, int] = {}
         self._max_trees = _FEW_TREES
 
@@ -34,7 +35,7 @@ class UntimedChanges:
         """
         self.count += 1
         if not root_key:
-            self._for_all = time
+            self.for_all = time
             return
         self._by_tree[root_key] = time
         if len(self._by_tree) > self._max_trees:
@@ -43,10 +44,10 @@ class UntimedChanges:
 
     def find_last(self, root_key: int) -> int:
         """Return the time of a tree's last change. The key 0 gives that of all trees."""
-        return max(self._for_all, self._by_tree.get(root_key, 0))
+        return max(self.for_all, self._by_tree.get(root_key, 0))
 
     def set_clock_back(self, milliseconds: int) -> None:
         """Make all times this much earlier."""
         self.count += 1
-        self._for_all -= milliseconds
+        self.for_all = max(self.for_all - milliseconds, 0)
         self._by_tree = {key: time - milliseconds for key, time in self._by_tree.items()}

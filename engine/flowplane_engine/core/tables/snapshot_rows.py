@@ -251,6 +251,7 @@ class Tables(_Row):
     suspension_marks: dict[int, int] = {}
     deployments: list[DeploymentRecorded] = []
     import_ledger: ImportLedger = msgspec.field(default_factory=ImportLedger)
+    untimed_change_at: int = 0
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -64,6 +64,7 @@ class BacklogExpiries:
         if self._has_room(message):
             self._spared.setdefault(topic, {})[message.key] = message.size
             self._spared_bytes += message.size
+            self._tokens.on_rollback(self._release, topic)
             return True
         if self._postpone_report(message, subscription_keys):
             return True
@@ -113,7 +114,8 @@ def raise_expiry_incident(tokens: Tokens, key: int) -> None:
     subscription = tokens.state.find_wait(key)
     if isinstance(subscription, MessageSubscription):
         reason = (
-            f"The instance has missed messages named {subscription.name!r}: they expired while it was stopped or the "
-            "node's memory was full. Let it continue, have the missing ones sent again, and resolve this incident."
+            f"The instance has missed messages named {subscription.name!r}: they expired while it was stopped or "
+            "suspended, or the node's memory was full. "
+            "Let it continue, have the missing ones sent again, and resolve this incident."
         )
         tokens.raise_incident(subscription.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, key)

@@ -17,7 +17,7 @@ from flowplane_engine.core.records.requests import Subscribe
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.waits.backlog_expiries import BacklogExpiries
-from flowplane_engine.core.waits.delayed import list_available
+from flowplane_engine.core.waits.delayed import find_beginning, list_available
 from flowplane_engine.core.waits.kept_arrivals import has_full_receiver
 
 if TYPE_CHECKING:
@@ -71,7 +71,8 @@ class Backlogs:
                 after = messages[-1].key
             if tokens.can_use_format(CONTROLS_FORMAT):
                 require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
-                tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after))
+                since = find_beginning(self._state, subscription)
+                tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after, since))
                 receiver = partition_of_key(key)
                 if outbox := self._state.outboxes.get(receiver):
                     self._sent[receiver] = outbox.sent + len(messages)
@@ -96,7 +97,8 @@ class Backlogs:
     def postpone(self, key: int, message: Message) -> None:
         """Have a subscription get this message and the later ones when it has room again."""
         if key not in self._state.backlogs:
-            self._tokens.emit(BacklogPostponed(key, message.name, message.correlation_key, message.key - 1))
+            after = message.key - 1
+            self._tokens.emit(BacklogPostponed(key, message.name, message.correlation_key, after, self._state.now))
 
     def end(self, key: int) -> None:
         """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
@@ -135,14 +137,7 @@ class Backlogs:
             # If several instances share the messages, there is no order to keep.
             return False
         backlog = state.backlogs.get(keys[0])
-        if backlog is None or message.key <= backlog.after:
-            return False
-        if process_id in local:
-            opened_at = local[process_id][backlog.key].opened_at
-        else:
-            opened_at = remote[process_id][backlog.key].opened_at
-        # A subscription would not find a message that has expired before it began.
-        return opened_at <= message.expires_at
+        return backlog is not None and _includes(backlog, message)
 
     def has_only_standing(self, topic: Topic) -> bool:
         """Return whether a topic has subscriptions, and all of them have a backlog that stands still."""
@@ -162,16 +157,19 @@ class Backlogs:
         topic = (message.name, message.correlation_key)
         keys = []
         for key, backlog in list(state.backlogs.items()):
-            if (backlog.name, backlog.correlation_key) != topic or message.key <= backlog.after:
+            if (backlog.name, backlog.correlation_key) != topic or not _includes(backlog, message):
                 continue
             state.pages.load_remote(topic)
             subscription = state.remote_subscriptions.get(topic, {}).get(key) or state.find_wait(key)
             if not isinstance(subscription, MessageSubscription | Subscribe):
                 continue
-            # A suspension may last for months, so `core.waits.retention` limits what stays for it.
-            if subscription.process_id not in message.received_by and not has_full_receiver(state, backlog):
+            if subscription.process_id not in message.received_by:
                 keys.append(key)
         return keys
+
+
+def _includes(backlog: BacklogPostponed, message: Message) -> bool:
+    return message.key > backlog.after and message.expires_at >= backlog.since
 
 
 def is_stopped(state: State, key: int) -> bool:

@@ -100,23 +100,27 @@ class EventCatcher:
             EvaluationError, CannotContinue: an expression gives nothing to wait for.
         """
         moments = self._tokens.moments
-        moment = None
-        timer_start = self._state.now
-        if moments and owner is not None:
-            moment = moments.get(owner.root.key)
-            timer_start = moments.find_timer_start(owner)
-        return [wait for element in elements if (wait := self._plan_wait(element, context, moment, timer_start))]
+        if not moments or owner is None:
+            return [wait for element in elements if (wait := self._plan_wait(element, context, None))]
+        elements = list(elements)
+        had_read_clock = owner.root.key in moments.clock_readers
+        waits = [wait for element in elements if (wait := self._plan_wait(element, context, owner))]
+        if not had_read_clock and owner.root.key in moments.clock_readers and moments.is_late(moments.find_time(owner)):
+            # One of these expressions has read the clock, which changes from when computed durations count.
+            return self.plan_waits(elements, context, owner)
+        return waits
 
-    def _plan_wait(
-        self, element: Element, context: Context, moment: Moment | None, timer_start: int
-    ) -> PlannedWait | None:
+    def _plan_wait(self, element: Element, context: Context, owner: ElementInstance | None) -> PlannedWait | None:
+        moments = self._tokens.moments
+        moment = None if owner is None else moments.get(owner.root.key)
         opened_at = self._state.now if moment is None else moment.time
         event = element.event
         index = element.index
         assert event is not None
         match event.type:
             case EventType.TIMER:
-                schedule = first_schedule(element, context, timer_start)
+                start = self._state.now if owner is None else moments.find_start_of(element, owner)
+                schedule = first_schedule(element, context, start)
                 if schedule is None:
                     return None
                 check_interval(self._tokens, element, schedule.interval)

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 # A small difference between the clocks must not revive a message that a client knows to have expired.
 CLOCK_TOLERANCE_MS: Final = 250
+# This time is before all expiries. The time 0 would stand for the present.
+_LONG_AGO: Final = 1000
 
 
 def may_hide_subscription(state: State, message_name: str) -> bool:
@@ -37,16 +39,20 @@ def find_cause(tokens: Tokens, subscription: MessageSubscription) -> int | None:
     return moment.message_key
 
 
+def find_beginning(state: State, subscription: MessageSubscription | Subscribe) -> int:
+    """Return the time from which a subscription gets messages, even if they have expired since."""
+    if (backlog := state.backlogs.get(subscription.key)) is not None:
+        return backlog.since or _LONG_AGO
+    return min(subscription.opened_at or state.now, state.now)
+
+
 def list_available(
     tokens: Tokens, subscription: MessageSubscription | Subscribe, after: int = 0, count: int = FEW_ENTRIES
 ) -> Iterator[Message]:
     """Return the messages after a key that a subscription can get, as `State.list_buffered` does."""
     state = tokens.state
     topic = (subscription.name, subscription.correlation_key)
-    at = min(subscription.opened_at or state.now, state.now)
-    if not subscription.opened_at and subscription.key in state.backlogs:
-        # A subscription of an earlier release has no time, but its backlog begins with the messages that it found.
-        return state.list_buffered(subscription.process_id, topic, after=after, count=count, at=1)
+    at = find_beginning(state, subscription)
     if isinstance(subscription, Subscribe):
         cause = subscription.cause
         if cause is None and not (after or tokens.cells.lacks_subscriptions or tokens.moments.is_late(at)):

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 # A held deadline also holds the events behind it, such as a cancellation, and makes partitions keep expired messages.
 MAX_EXTENSION_MS: Final = 3_600_000
+# An extension follows another one if it begins this soon after that one's end.
+_MAX_GAP_MS: Final = 60_000
 
 
 class Extension(NamedTuple):
@@ -37,8 +39,39 @@ class Extension(NamedTuple):
     wait_key: int = 0
 
 
-def find_extension(state: State, timer: Timer, time: int) -> Extension:
-    """Return an extension that still holds up a timer whose turn is at a time, or else the one that has ended last."""
+class Extensions:
+    """Limits the extensions of one tree that follow each other. A new leader counts anew.
+
+    Each missed repetition of a reminder may create a late job, which would hold the next repetition for a further hour.
+    """
+
+    def __init__(self, state: State) -> None:
+        self._state = state
+        # By the key of a tree: when the first of its extensions began, and when the last one ends.
+        self._spans: dict[int, tuple[int, int]] = {}
+
+    def find(self, timer: Timer, time: int) -> Extension:
+        """Return an extension that still holds up a timer whose turn is at a time, or else the last one."""
+        now = self._state.now
+        extension = _find_extension(self._state, timer, time)
+        if extension.until <= now:
+            return extension
+        root_key = timer.owner.root.key
+        began_at, ends_at = self._spans.get(root_key, (now, now))
+        if time > began_at or ends_at < now - _MAX_GAP_MS:
+            # This timer was held up by a later outage.
+            began_at = now
+        until = min(extension.until, began_at + MAX_EXTENSION_MS)
+        self._spans[root_key] = began_at, max(ends_at, until, now)
+        return extension._replace(until=until)
+
+    def forget_ended(self) -> None:
+        """Forget the trees that have caught up."""
+        oldest = self._state.now - _MAX_GAP_MS
+        self._spans = {key: span for key, span in self._spans.items() if span[1] >= oldest}
+
+
+def _find_extension(state: State, timer: Timer, time: int) -> Extension:
     last = Extension()
     for instance in list_neighbours(timer.owner, is_complete=True):
         if instance.work_delay is None or not instance.waits or not _limits(timer, instance):

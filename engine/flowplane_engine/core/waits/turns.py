@@ -30,7 +30,7 @@ from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
 from flowplane_engine.core.waits.late_jobs import (
-    find_extension,
+    Extensions,
     find_passed_deadline,
     find_timer_time,
     find_work_moment,
@@ -83,6 +83,7 @@ class Turns:
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
         self._retry_at = 0
+        self._extensions = Extensions(self._state)
         # A heap of the times at which extensions end, with their timers' keys.
         self._extended: list[tuple[int, int]] = []
         self._catching_up_since: dict[int, int] = {}
@@ -130,7 +131,7 @@ class Turns:
         state = self._state
         if self._is_released(timer):
             return self._block(timer, self._list_blockers(timer, turn))
-        extension = find_extension(state, timer, turn[0])
+        extension = self._extensions.find(timer, turn[0])
         if extension.until > state.now:
             blockers = [extension.wait_key]
             held = TimerHeld(timer.key, extension.since, extension.until)
@@ -365,6 +366,7 @@ class Turns:
         root_key = receiver.owner.root.key
         content = arrival.content
         moment = Moment(min(arrival.time, self._state.now), worked_since=self._find_worked_since(receiver.owner))
+        moment.backdates_timers = arrival.time >= self._state.untimed_changes.find_last(root_key)
         if isinstance(content, DeliverMessage):
             moment.message_key = content.message_key
         elif isinstance(receiver, SignalSubscription):
@@ -510,6 +512,7 @@ class Turns:
             self.progress.wanted.clear()
         elif state.now >= self._retry_at:
             self._retry_at = state.now + _RETRY_MS
+            self._extensions.forget_ended()
             self.ready.update(self._blocked.pop(RETRY, {}))
             while self._extended and self._extended[0][0] <= state.now:
                 _, key = heappop(self._extended)

@@ -188,12 +188,12 @@ def test_a_full_instance_leaves_a_message_to_another_process_and_gets_it_later(p
 def test_what_other_processes_leave_for_a_full_instance_is_bounded(partition):
     cluster, _ = fill_beside_another_process(partition)
 
-    for _ in range(12):
+    for _ in range(24):
         cluster.publish("A", KEY, LARGE)
     cluster.run(30)
 
-    # A third of 8 MB holds nine.
-    assert len(cluster.leaders[HOME].state.messages) == 9
+    # A third of 8 MB holds nine. Suspended instances and backlogs each have that room.
+    assert len(cluster.leaders[HOME].state.messages) == 18
 
 
 def test_a_process_that_could_wait_but_does_not_leaves_the_refusal_in_place():

@@ -226,14 +226,22 @@ def list_incidents(cluster, partition):
 
 def let_continue(cluster, partition):
     """Resolve the stop, and return the numbers of the messages in the order of their arrival."""
+    resolve_stop(cluster, partition)
+    return list_numbers(cluster, partition)
+
+
+def resolve_stop(cluster, partition):
     cluster.do(1, "set_limits", {"instance_megabytes": 0})
     cluster.settle()
-    engine = cluster.leaders[partition]
     (stop,) = (it for it in list_incidents(cluster, partition) if it.stops_tree)
     cluster.do(partition, "resolve_incident", stop.key)
     for _ in range(4):
         cluster.wait(1)
         cluster.settle()
+
+
+def list_numbers(cluster, partition):
+    engine = cluster.leaders[partition]
     jobs = sorted(engine.state.ready_jobs["work"].values(), key=lambda job: job.owner.parent.key)
     return [json.loads(engine.job_variables(job))["mine"] for job in jobs]
 
@@ -265,11 +273,12 @@ def test_a_new_leader_spares_an_expired_backlog_too():
     assert let_continue(cluster, 2) == list(range(2 * PORTION))
 
 
-def test_a_subscription_of_an_earlier_release_gets_its_expired_backlog():
+def test_a_backlog_of_an_earlier_release_delivers_expired_messages():
     scenario = buffer(PORTION + 1, checks_each_command=False)
     scenario.start({"order": "a"})
     (subscription,) = scenario.engine.state.message_subscriptions["paid", "a"].values()
     subscription.opened_at = 0
+    scenario.engine.state.backlogs[subscription.key].since = 0
 
     scenario.publish("paid", "a", {"number": PORTION + 1}, ttl=0)
     scenario.wait(0)
@@ -309,15 +318,44 @@ def test_an_expired_backlog_is_dropped_with_its_instance(partition):
     assert len(cluster.leaders[2].state.messages) == 0
 
 
-def test_only_the_oldest_expired_messages_are_spared_beyond_the_limit(monkeypatch):
+@pytest.mark.parametrize("partition", [1, 2])
+def test_the_spared_messages_outlast_the_incident_for_the_others(partition, monkeypatch):
     # Each of the two partitions gets room for two messages.
     monkeypatch.setattr(message_quota, "MAX_SPARED_BYTES", 3 * MEGABYTE // 2)
-    cluster, _ = stop_with_backlog(2)
+    cluster, _ = stop_with_backlog(partition)
+    wait_for_hours(cluster)
+    (expiry,) = (it for it in list_incidents(cluster, partition) if not it.stops_tree)
 
+    cluster.do(partition, "resolve_incident", expiry.key)
     wait_for_hours(cluster)
 
-    assert let_continue(cluster, 2) == list(range(PORTION + 2))
-    assert len(list_incidents(cluster, 2)) == 1
+    assert let_continue(cluster, partition) == list(range(PORTION + 2))
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_the_spared_messages_outlast_a_suspension_without_room(partition):
+    cluster, key = stop_with_backlog(partition)
+    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=60)
+    wait_for_hours(cluster)
+    (root_key,) = cluster.leaders[partition].state.stopped
+    cluster.do(partition, "suspend_instance", root_key)
+    resolve_stop(cluster, partition)
+    wait_for_hours(cluster)
+
+    cluster.do(partition, "resume_instance", root_key)
+    wait_for_hours(cluster)
+
+    assert list_numbers(cluster, partition) == list(range(2 * PORTION + 1))
+
+
+@pytest.mark.parametrize("partition", [1, 2])
+def test_a_message_waits_behind_a_backlog_after_the_clock_was_set_back(partition):
+    cluster, key = stop_with_backlog(partition)
+    cluster.now -= 3_600_000
+
+    cluster.publish("paid", key, {"number": 2 * PORTION}, ttl=60)
+
+    assert let_continue(cluster, partition) == list(range(2 * PORTION + 1))
 
 
 @pytest.mark.usefixtures("no_room")

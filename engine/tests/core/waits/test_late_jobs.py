@@ -175,6 +175,19 @@ def test_a_deadline_waits_for_an_hour_at_most(seconds, has_fired):
     assert ("t" in cluster.path) == has_fired
 
 
+def test_the_jobs_of_missed_reminders_hold_a_deadline_for_one_hour_in_all():
+    reminder = b.event_subprocess("remind", b.start("r", b.timer(cycle="R20/PT1H"), interrupting=False), task("mail"))
+    cluster = begin((b.service_task("main"), [b.boundary("t", "main", b.timer("PT10H"))], [reminder]))
+    cluster.run(22)
+    cluster.now += 12 * 3_600_000
+    cluster.run()
+
+    cluster.now += 3_600_000
+    cluster.run(2)
+
+    assert "t" in cluster.path
+
+
 def test_a_job_that_began_in_time_gains_nothing():
     steps = limit_all(b.parallel("fork"), wait("rest", 5), task("work"), ["fork", b.service_task("early")])
     cluster = begin(steps)

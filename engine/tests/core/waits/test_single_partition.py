@@ -72,13 +72,58 @@ def test_two_timers_that_fit_into_a_deadline_beat_it(interrupting):
     assert cluster.path == ["start", "begin", "pause", "rest", "all", "process"]
 
 
-def test_timers_without_a_deadline_keep_their_distance():
-    cluster = begin(model(PAUSE, REST))
+def test_timers_in_parallel_branches_keep_their_order():
+    ending = b.parallel("fork"), PAUSE, REST, b.parallel("join"), b.end("stop", b.terminate()), ["fork", "join"]
+    cluster = begin(model(*ending, ["fork", b.catch("penalty", b.timer("PT30S"))]))
     stand_still(cluster)
 
-    cluster.run(9)
+    cluster.run(20)
 
-    assert cluster.path == ["start", "pause"]
+    assert "stop" in cluster.path
+    assert "penalty" not in cluster.path
+
+
+def test_missed_reminders_fire_once_in_a_process_without_messages():
+    reminder = b.boundary("remind", "work", b.timer(cycle="R30/PT10S"), interrupting=False)
+    cluster = begin(model(WORK, [reminder], [b.boundary("deadline", "work", b.timer("P1D"))]))
+    stand_still(cluster)
+
+    cluster.run()
+
+    assert cluster.path.count("remind") == 1
+
+
+LEFT = '=date and time(began) + duration("PT150S") - now()'
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (b.catch("until", b.timer(LEFT)),),
+        (b.script_task("compute", LEFT, "left"), b.catch("until", b.timer("=duration(left)"))),
+        (WORK, [b.boundary("until", "work", b.timer(LEFT))]),
+    ],
+    ids=["in the timer", "in an earlier step", "on a late job"],
+)
+@pytest.mark.parametrize(("seconds", "has_fired"), [(49, False), (50, True)])
+def test_a_duration_that_is_computed_from_the_present_ends_at_its_time(steps, seconds, has_fired):
+    cluster = begin(model(b.script_task("note", "=now()", "began"), PAUSE, *steps))
+    stand_still(cluster)
+
+    cluster.run(seconds)
+
+    assert ("until" in cluster.path) == has_fired
+
+
+def test_a_changed_limit_does_not_end_catching_up():
+    cluster = begin(TWO_TIMERS)
+    cluster.publish("A", KEY, ttl=60)
+    stand_still(cluster)
+
+    cluster.do(1, "set_limits", {"chain_steps": 50_000})
+    cluster.run(60)
+
+    assert "one-in-time" in cluster.path
 
 
 @pytest.mark.parametrize(
@@ -109,13 +154,18 @@ def test_a_host_that_cannot_catch_up_counts_the_next_timer_from_the_present(host
     assert cluster.path == ["start", "pause"]
 
 
-def test_a_pause_is_no_outage():
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_pause_is_no_outage(restarts):
     cluster = begin(TWO_TIMERS)
     cluster.do(1, "pause_process", "process")
     cluster.run(100)
 
     cluster.leaders[1].set_time(cluster.now)
     cluster.leaders[1].pause_process("process", is_paused=False)
+    cluster.commit(1)
+    if restarts:
+        cluster.crash(1)
+        cluster.leaders[1].take_over(MemoryLimits(), StaticHost(has_real_clock=True))
     cluster.run(9)
 
     assert cluster.path == ["start", "pause"]

@@ -44,9 +44,10 @@ def _undo_process(
         state.message_starts[name][process.id] = element_of(previous, index)
 
 
-def _restore_controls(state: State, controls: Controls) -> None:
+def _restore_controls(state: State, controls: Controls, untimed_change_at: int) -> None:
     if state.controls is not controls:
         state.apply_all([e.ControlsChanged(controls)])
+        state.untimed_changes.for_all = untimed_change_at
 
 
 def _restore_entries(state: State, *entries: Undo) -> None:
@@ -107,7 +108,7 @@ PLANS: Final[dict[type[e.Event], Plan]] = {
     e.ResourceDeleted: _plan_resource_deletion,
     e.DeploymentRecorded: lambda state, _: plan_copies(state, "deployments"),
     e.DeploymentDeleted: lambda state, _: plan_copies(state, "deployments"),
-    e.ControlsChanged: lambda state, _: (_restore_controls, state.controls),
+    e.ControlsChanged: lambda state, _: (_restore_controls, state.controls, state.untimed_changes.for_all),
     e.ClusterVariablesSet: lambda state, _: plan_attribute(state, "cluster_variables"),
     e.FormatRaised: lambda state, _: plan_attribute(state, "format"),
     e.FreezeChanged: lambda state, _: plan_attribute(state, "freeze"),
