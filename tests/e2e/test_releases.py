@@ -2,7 +2,7 @@
 
 import contextlib
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace
 
 import pytest
@@ -16,7 +16,7 @@ from tests.e2e.clusters import connect, lose_folder, mark_time, roll, running_cl
 from tests.e2e.past import Past
 from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
 from tests.e2e.waiting_instance import WaitingInstance
-from tests.engine_releases import CURRENT_RELEASE, LAST_COMMITS
+from tests.engine_releases import CURRENT_RELEASE, LAST_COMMITS, PREVIOUS_RELEASE
 from tests.provisioning.backends.ledger import Ledger, retried
 from tools.bench.releases import build_release
 
@@ -33,6 +33,12 @@ def earlier(request):
 
 @pytest.fixture(scope="module")
 def stack(earlier):
+    with running_with(earlier) as stack:
+        yield stack
+
+
+@contextlib.contextmanager
+def running_with(earlier):
     """The product with both releases, as after an upgrade of Flowplane."""
     with temporary_machine() as machine, pytest.MonkeyPatch.context() as patch:
         previous = build_release(LAST_COMMITS[earlier], machine.home.cache)
@@ -113,6 +119,30 @@ def add_monitor(cluster, name, beside):
     found = wait_for(lambda: cluster.customer.request("GET", path).json().get("items"), seconds=120, what="The view")
     assert {monitor["id"] for monitor in found} == set(beside)
     cluster.customer.api("POST", path, {"name": name, "event_types": ["*"]})
+
+
+def test_two_cells_are_upgraded_node_by_node_while_messages_pass_between_them():
+    ledger = Ledger()
+    request = {"plan_type": "resilient-2-cells", "release": PREVIOUS_RELEASE}
+    with (
+        running_with(PREVIOUS_RELEASE) as stack,
+        running_cluster(stack, stack.customer(), **request) as cluster,
+        connect(stack, cluster) as engine,
+    ):
+        retried(engine.deploy)
+        orders = [WaitingInstance(engine) for _ in range(40)]
+
+        with ledger.under_load(engine), ThreadPoolExecutor(1) as pool:
+            rolling = pool.submit(cluster.change, "upgrade", release=CURRENT_RELEASE)
+            assert serves_with_both_releases(engine, ledger, rolling)
+            for order in orders:
+                order.pay()
+                wait([rolling], timeout=1)
+
+        assert StepKind.ROLLING_RESTART in steps_of(rolling.result())
+        await_release(engine, CURRENT_RELEASE, nodes=6)
+        for order in orders:
+            order.finish()
 
 
 @pytest.mark.parametrize("size", ["resilient", "small"])

@@ -34,18 +34,24 @@ PATHS += [path for wait in ("job", "message", "timer") for path in (("fork", wai
 class WaitingInstance:
     def __init__(self, engine):
         self._engine, self._order = engine, uuid.uuid4().hex
+        self._is_paid = False
         flows = "".join(f'<sequenceFlow id="{a}-{b}" sourceRef="{a}" targetRef="{b}"/>' for a, b in PATHS)
         model = gateway_pb2.Resource(name="three-waits.bpmn", content=MODEL.format(flows=flows).encode())
         self._call("DeployResource", resources=[model])
         variables = {"order": self._order, "due": (datetime.now(UTC) + TIMER).isoformat(timespec="seconds")}
         self._call("CreateProcessInstance", bpmnProcessId="three-waits", version=-1, variables=json.dumps(variables))
 
-    def finish(self):
-        """Assert that all three waits end, and that the last task gets what each has brought."""
-        self._call("CompleteJob", jobKey=self._take("pack").key, variables='{"packed": 1}')
+    def pay(self):
         self._call(
             "PublishMessage", name="paid", correlationKey=self._order, variables='{"paid": 2}', timeToLive=60_000
         )
+        self._is_paid = True
+
+    def finish(self):
+        """Assert that all three waits end, and that the last task gets what each has brought."""
+        self._call("CompleteJob", jobKey=self._take("pack").key, variables='{"packed": 1}')
+        if not self._is_paid:
+            self.pay()
         last = self._take("ship")
         assert json.loads(last.variables).items() >= {"order": self._order, "packed": 1, "paid": 2}.items()
         self._call("CompleteJob", jobKey=last.key)
