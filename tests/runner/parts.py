@@ -162,8 +162,9 @@ def _has_exited(child: subprocess.Popen[bytes]) -> bool:
 
 
 def _read_progress(part: Part) -> str:
-    marks = "".join(re.findall(r"^([.FE]+)(?: +\[ *\d+%\])?$", part.log.read_text(errors="replace"), re.MULTILINE))
-    failed = len(marks) - marks.count(".")
+    # A "u" stands for a subtest.
+    marks = "".join(re.findall(r"^([.FEu]+)(?: +\[ *\d+%\])?$", part.log.read_text(errors="replace"), re.MULTILINE))
+    failed = marks.count("F") + marks.count("E")
     return f"{marks.count('.')} passed" + (f" and {failed} FAILED" if failed else "")
 
 

@@ -8,7 +8,7 @@ import yaml
 
 from embedded.setup import CHECKOUT
 from tests.runner.__main__ import without_heavy_tools
-from tests.runner.parts import ENGINE, PYTEST, Part, plan_stage, run_parts, share_out_files
+from tests.runner.parts import ENGINE, PYTEST, Part, _read_progress, plan_stage, run_parts, share_out_files
 from tests.runner.stages import list_quick_files, list_slow_files, list_test_files
 from tests.runner.suites import FURTHER, QUICK, SUITES, select
 from tests.runner.summary import Result, count, describe_end, describe_results, read_result
@@ -103,6 +103,13 @@ def test_an_interrupted_run_names_what_has_failed(tmp_path, monkeypatch, capsys)
         run_parts([Part("sample", [QUICK], PYTEST, tmp_path, tmp_path)])
 
     assert capsys.readouterr().out.startswith("FAILED test_it.py::test_a")
+
+
+def test_the_progress_counts_the_tests_between_subtests(tmp_path):
+    part = Part("sample", [QUICK], PYTEST, tmp_path, tmp_path)
+    part.log.write_text("..uuuF. [ 50%]\nuu.")
+
+    assert _read_progress(part) == "4 passed and 1 FAILED"
 
 
 def test_a_run_ends_with_what_else_there_is_to_run_and_its_result():
