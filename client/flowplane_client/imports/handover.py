@@ -112,7 +112,7 @@ class Handover:
             if not report.is_clean:
                 return report
         elif leave and not {*self.target.list_ids("returning"), *self.target.list_ids("left")}.issuperset(leave):
-            raise Conflict(NEXT_STEPS["committed"])
+            raise Conflict(describe_next_step(self.target))
         named = set(self.target.list_ids("returning"))
         self._settle("Releasing instances", "commit_import", staged_count=report.instance_count, start_timers=timers)
         for instance_id in sorted(set(self.target.list_ids("returning")) - named):
