@@ -6,7 +6,7 @@ rather than keys, because they must be known before anything is stored: processe
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 # What a binding asks for: a tag, a number, or with None the version of the same deployment.
 _Choice: TypeAlias = str | int | None
+_NO_FILE: Final = "none of the valid files has it: add or correct its file."
 
 
 class _Link(NamedTuple):
@@ -98,18 +99,12 @@ def warn_of_forms(state: State, process: Process) -> list[ModelWarning]:
             if not state.catalogue.list_keys(kind, target):
                 message = f"{subject} is not deployed. No form is shown until you deploy it."
                 warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
-        elif _find_key(state, process, kind, target, choice):
-            continue
-        elif isinstance(choice, int):
-            message = f"{subject} has no version {choice}, so no form is shown."
-            warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
-        else:
-            if choice is None:
-                lack = "is not in this deployment"
+        elif not _find_key(state, process, kind, target, choice):
+            lack = f"{subject} {_describe_lack(choice)}"
+            if binding.is_by_number:
+                warnings.add_message(element.id, WarningCode.MISSING_MODEL, f"{lack}, so no form is shown.")
             else:
-                lack = f"has no version with the tag {choice!r} yet"
-            message = f"{subject} {lack}, so its latest version is used."
-            warnings.add_message(element.id, WarningCode.IGNORED_SETTING, message)
+                warnings.add_message(element.id, WarningCode.IGNORED_SETTING, f"{lack}, so its latest version is used.")
     return warnings.take()
 
 
@@ -139,14 +134,11 @@ def warn_of_missing(
             lack = "is neither deployed nor among these files"
         elif binding and binding.selector is None:
             if name not in included:
-                lack = "is not in this deployment"
+                lack = _describe_lack(None)
         elif choice is not None and not _find_key(state, process, kind, target, choice):
-            if isinstance(choice, str) and included.get(name) != choice:
-                lack = f"has no version with the tag {choice!r}"
-            elif isinstance(choice, int) and (
-                name not in renewed or choice != state.catalogue.next_version(kind, target)
-            ):
-                lack = f"has no version {choice}"
+            new_number = state.catalogue.next_version(kind, target) if name in renewed else None
+            if choice not in (included.get(name), new_number):
+                lack = _describe_lack(choice)
         if lack:
             message = f"The {kind} {target!r} of {element.label} {lack}."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
@@ -160,28 +152,35 @@ def list_needs(state: State, process: Process) -> Iterator[Need]:
             continue
         name = name_target(kind, target)
         subject = f"The {kind} {target!r} of {element.label}"
-        lack = "none of the valid files has it: add or correct its file."
         choice = _read_fixed_choice(binding)
         if binding and binding.selector is None:
-            message = f"{subject} must be in the same deployment, but {lack}"
+            message = f"{subject} must be in the same deployment, but {_NO_FILE}"
             yield Need(name, kind is not ResourceKind.FORM, element.id, message)
         elif choice is None:
             if not state.catalogue.list_keys(kind, target):
-                yield Need(name, False, element.id, f"{subject} is not deployed, and {lack}")
-        elif _find_key(state, process, kind, target, choice):
-            continue
-        elif isinstance(choice, str):
-            message = f"{subject} is not deployed with the tag {choice!r}, and {lack}"
-            yield Need(name_tagged(name, choice), False, element.id, message)
-        elif choice == (number := state.catalogue.next_version(kind, target)):
-            yield Need(name, False, element.id, f"{subject} is not deployed in version {choice}, and {lack}")
-        else:
-            # No file defines this name, so the report always shows the problem.
-            message = (
-                f"{subject} is not deployed in version {choice}, and a new version would get the number {number}: "
-                "import the application, or change the binding."
-            )
-            yield Need(name_numbered(name, choice), False, element.id, message)
+                yield Need(name, False, element.id, f"{subject} is not deployed, and {_NO_FILE}")
+        elif not _find_key(state, process, kind, target, choice):
+            needed, way_out = _name_provider(name, choice, state.catalogue.next_version(kind, target))
+            yield Need(needed, False, element.id, f"{subject} {_describe_lack(choice)}, and {way_out}")
+
+
+def _name_provider(name: str, choice: str | int, next_number: int) -> tuple[str, str]:
+    """Return the name that a file must define to provide a missing version, and what to say if none does."""
+    if isinstance(choice, str):
+        return name_tagged(name, choice), _NO_FILE
+    if choice == next_number:
+        return name, _NO_FILE
+    # No file defines this name, so the report always shows the problem.
+    way_out = f"a new version would get the number {next_number}: import the application, or change the binding."
+    return name_numbered(name, choice), way_out
+
+
+def _describe_lack(choice: _Choice) -> str:
+    if choice is None:
+        return "is not in this deployment"
+    if isinstance(choice, int):
+        return f"has no version {choice}"
+    return f"has no version with the tag {choice!r}"
 
 
 def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:
