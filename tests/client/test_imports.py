@@ -7,6 +7,7 @@ import pytest
 
 from flowplane_client import errors
 from flowplane_client.cli.imports import imports
+from flowplane_client.imports.forms import fit_numbers
 from flowplane_client.imports.handover import Handover, describe_next_step
 from flowplane_client.imports.source import PAGE_ROWS, Source
 from flowplane_client.imports.target import Target
@@ -68,7 +69,7 @@ def test_a_step_whose_answer_is_lost_is_repeated(server, api):
 
 def describe_import(server, phase):
     noted = {"url": f"{server.url}/engine-rest", "tenant_id": "", "process_keys": [], "definition_ids": ["one", "two"]}
-    return 200, {"import_id": "a", "phase": phase, "staged_count": 0, "source": noted}
+    return 200, {"import_id": "a", "phase": phase, "staged_count": 0, "source": noted | {"form_versions": {}}}
 
 
 @pytest.mark.parametrize("answers", [[(401, {})], ["lost"] * 3, [(200, [])] * 2], ids=["login", "silent", "empty"])
@@ -116,3 +117,20 @@ def test_a_mistyped_address_still_selects_the_dry_run(arguments):
     name, _, rest = imports.resolve_command(click.Context(imports), arguments)
 
     assert (name, rest) == ("check", arguments)
+
+
+@pytest.mark.parametrize(
+    ("files", "shown", "numbers"),
+    [
+        ("abc", {}, [1, 2, 3]),
+        ("acd", {3: b"c"}, [1, 3, 4]),
+        ("ac", {2: None}, [1, 3]),
+        ("aaa", {2: b"a"}, [1, 2, 3]),
+        ("aa", {2: b"a", 3: b"a"}, [2, 3]),
+        ("aab", {2: b"a", 3: b"b"}, [1, 2, 3]),
+        ("ab", {1: b"b"}, []),
+        ("ab", {1: b"x"}, []),
+    ],
+)
+def test_the_numbers_of_a_form_agree_with_what_the_source_shows(files, shown, numbers):
+    assert fit_numbers([file.encode() for file in files], shown) == numbers

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -20,6 +21,7 @@ from flowplane_client.imports.target import Target
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _PROGRESS_SECONDS = 2
+_NUMBERS = re.compile(r"([1-9][0-9]{0,4})(?:-([1-9][0-9]{0,4}))?")
 _COUNTS = "staged=staged_count moved=moved_count returning=returning_count left=left_count"
 
 
@@ -62,7 +64,27 @@ def _engines(command: _F) -> _F:
 def _selection_options(command: _F) -> _F:
     tenant = click.option("--tenant", metavar="ID", help="Needed if the source has several. '' stands for none.")
     process = click.option("--process", "keys", metavar="KEY", multiple=True, help="Take only these processes.")
-    return tenant(process(command))
+    forms = click.option(
+        "--form-versions",
+        "forms",
+        metavar="FORM=NUMBERS",
+        multiple=True,
+        help="The numbers of a form's versions in the source, such as approval=1,3-5. The dry run asks for them.",
+    )
+    return tenant(process(forms(command)))
+
+
+def _read_form_versions(given: tuple[str, ...]) -> dict[str, list[int]]:
+    numbers: dict[str, set[int]] = {}
+    for text in given:
+        form_id, _, parts = text.rpartition("=")
+        for part in parts.split(","):
+            found = _NUMBERS.fullmatch(part.strip())
+            span = range(int(found[1]), int(found[2] or found[1]) + 1) if found else ()
+            if not form_id or not span:
+                raise InvalidRequest(f"--form-versions must look like approval=1,3-5, and not like “{text}”.")
+            numbers.setdefault(form_id, set()).update(span)
+    return {form_id: sorted(it) for form_id, it in numbers.items()}
 
 
 _leave_option = click.option(
@@ -118,13 +140,21 @@ def _explain_stop(handover: Handover, report: Report) -> str:
 @_engines
 @_selection_options
 @_leave_option
-def check(cluster: str, source: str, tenant: str | None, keys: tuple[str, ...], leave: tuple[str, ...]) -> None:
+def check(
+    cluster: str,
+    source: str,
+    *,
+    tenant: str | None,
+    keys: tuple[str, ...],
+    forms: tuple[str, ...],
+    leave: tuple[str, ...],
+) -> None:
     """Name each model and instance that cannot move, and change nothing.
 
     The application can keep running. The exit code is 6 if anything would stop the import.
     """
     handover = _connect(cluster, source)
-    report = handover.check(Selection(tenant, keys), _read_ids(leave))
+    report = handover.check(Selection(tenant, keys, _read_form_versions(forms)), _read_ids(leave))
     summary = (
         f"Versions that can move: {report.version_count:,}. Instances that can move: {report.instance_count:,}. "
         f"Refused instances: {len(report.refused):,}. This was a dry run."
@@ -137,12 +167,20 @@ def check(cluster: str, source: str, tenant: str | None, keys: tuple[str, ...], 
 @_selection_options
 @_leave_option
 @common.yes_option
-def stage(cluster: str, source: str, tenant: str | None, keys: tuple[str, ...], leave: tuple[str, ...]) -> None:
+def stage(
+    cluster: str,
+    source: str,
+    *,
+    tenant: str | None,
+    keys: tuple[str, ...],
+    forms: tuple[str, ...],
+    leave: tuple[str, ...],
+) -> None:
     """Suspend the application in the source, and make suspended copies in the cluster."""
     handover = _connect(cluster, source)
     if handover.target.phase is None:
         common.confirm("This suspends the application in the source. Are it and its workers stopped?")
-    report = handover.stage(Selection(tenant, keys), _read_ids(leave))
+    report = handover.stage(Selection(tenant, keys, _read_form_versions(forms)), _read_ids(leave))
     next_step = " Next: `flowctl import commit`, or `flowctl import abort`." if report.is_clean else ""
     progress = handover.target.progress
     summary = f"Staged instances: {progress['staged_count']:,}. To be left: {progress['returning_count']:,}.{next_step}"

@@ -1,9 +1,9 @@
-"""The part of the source that an import takes: one tenant's processes, or some of them, and all its decisions."""
+"""The part of the source that an import takes: one tenant's processes, or some of them, and all decisions and forms."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from flowplane_client.errors import InvalidRequest
@@ -12,10 +12,16 @@ from flowplane_client.imports.source import Json, Source, split_into
 
 @dataclass(frozen=True)
 class Selection:
-    """`tenant_id` is "" for the models without a tenant, and None if the source has to have just one choice."""
+    """What the user has said about the application.
+
+    Attributes:
+        tenant_id: "" for the models without a tenant, and None if the source has to have just one choice.
+        form_versions: the rising numbers of all versions that the source has of a form, by the form's id.
+    """
 
     tenant_id: str | None = None
     process_keys: tuple[str, ...] = ()
+    form_versions: dict[str, list[int]] = field(default_factory=dict)
 
 
 class Application:
@@ -35,6 +41,7 @@ class Application:
         if self.tenant_id is None:
             self.tenant_id = _choose_tenant(named or decisions)
         self.process_keys = keys
+        self.form_versions = selection.form_versions
         self.processes = {it["id"]: it for it in named if self.is_of_tenant(it)}
         self.other_processes = {it["id"]: it for it in processes if it["id"] not in self.processes}
         self.decisions = {it["id"]: it for it in decisions if self.is_of_tenant(it)}

@@ -210,6 +210,8 @@ class Handover:
         has_same_keys = set(selection.process_keys) in (set(), set(application.process_keys))
         if selection.tenant_id not in (None, application.tenant_id) or not has_same_keys:
             raise Conflict("The open import has another tenant or other processes. Abort it to choose anew.")
+        if selection.form_versions not in ({}, application.form_versions):
+            raise Conflict("The open import began without these --form-versions. Abort it, and stage it with them.")
         return application, earlier
 
     def _check_limits(self, report: Report, *, instance_count: int, file_count: int, file_bytes: int) -> None:
@@ -252,7 +254,8 @@ class Handover:
 
     def _read_application(self, advice: str = "") -> Application:
         noted = self.target.progress["source"]
-        application = Application(self._source, Selection(noted["tenant_id"], tuple(noted["process_keys"])))
+        selection = Selection(noted["tenant_id"], tuple(noted["process_keys"]), noted["form_versions"])
+        application = Application(self._source, selection)
         if {*application.processes, *application.decisions}.isdisjoint(noted["definition_ids"]):
             raise Conflict(f"This source shows its user none of the import's definitions. {advice}".rstrip())
         return application
@@ -272,6 +275,7 @@ class Handover:
             "url": self._source.url,
             "tenant_id": application.tenant_id,
             "process_keys": application.process_keys,
+            "form_versions": application.form_versions,
             "definition_ids": [*application.processes, *application.decisions],
             "suspended": earlier.encode(),
         }

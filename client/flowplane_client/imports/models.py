@@ -16,6 +16,7 @@ from itertools import pairwise
 
 from flowplane_client.errors import InvalidRequest
 from flowplane_client.imports.application import Application
+from flowplane_client.imports.forms import COMPUTED, FormNumbers
 from flowplane_client.imports.freeze import HOW_TO_ACTIVATE, EarlierSuspensions
 from flowplane_client.imports.report import Report
 from flowplane_client.imports.source import Json, join_path
@@ -38,6 +39,9 @@ class Models:
         self._application = application
         self._source = application.source
         self._earlier = earlier
+        self._forms = FormNumbers(application)
+        # The refused definitions under whose numbers the cluster has other models.
+        self._displaced: set[str] = set()
         self._deployments = {
             it["id"]: it for it in self._source.list_rows("deployment") if application.is_of_tenant(it)
         }
@@ -53,7 +57,7 @@ class Models:
         self._others = {(it["deploymentId"], it["resource"]) for it in application.other_processes.values()}
 
     def send(self, target: Target, report: Report, show: Callable[[int, int], None], *, is_dry_run: bool) -> list[str]:
-        """Import the deployments that the cluster lacks, or check all. Return their ids."""
+        """Import the deployments that the cluster lacks, or check all, which comes first. Return their ids."""
         done = set(target.progress["deployment_ids"])
         chosen = [it for it in self._sort_deployments() if is_dry_run or it not in done]
         timers = self.list_start_timers(report)
@@ -71,6 +75,9 @@ class Models:
                     known.update(ids)
                 elif file["refusal"] or deployment_id in done:
                     refusals |= dict.fromkeys(ids, file["refusal"] or _MISSING)
+                if file["is_number_taken"]:
+                    self._displaced.update(ids)
+                self._forms.note_bindings(ids, file["calls"])
                 for message in file["warnings"]:
                     report.warn(message, file["name"])
                 calls.update(file["calls"])
@@ -84,6 +91,8 @@ class Models:
         if is_dry_run:
             self._warn_of_shared_events(event_names, report)
             self._check_selection(known, report)
+            self._forms.settle(report)
+            self._check_form_numbers(target, report)
         return chosen
 
     def read_process(self, definition_id: str) -> Json | None:
@@ -130,7 +139,27 @@ class Models:
         except ValueError as error:
             raise InvalidRequest(f"The source's deployments cannot be put in order: {error}.") from None
         foreign = {it for it, _ in self._others} - {it for (it, _), rows in self._by_file.items() if rows}
-        return [it for it in order if it not in foreign]
+        return [it for it in order if it not in foreign or self._has_forms(it)]
+
+    def _has_forms(self, deployment_id: str) -> bool:
+        """A task may link the form of any deployment, and a later import could not put it in its place."""
+        return any(map(_is_form, self._source.read(join_path("deployment", deployment_id, "resources"))))
+
+    def _check_form_numbers(self, target: Target, report: Report) -> None:
+        """Report the bound forms that cannot keep their numbers. A new version that loses its own shifts the next."""
+        done = set(target.progress["deployment_ids"])
+        for form_id, files in self._forms.list_bound_forms():
+            for resource, is_selected in files:
+                body = {"id": resource["deploymentId"], "tenant_id": self._application.tenant_id or None}
+                body["files"] = [self._read_file(resource)]
+                (file,) = target.send("import_deployment", body, is_dry_run=True)["items"]
+                is_new = not file["is_known"] and resource["deploymentId"] not in done
+                if file["is_number_taken"] and (is_selected or is_new):
+                    report.problems.append(
+                        f"A process is bound to a number of the form “{form_id}”, but the cluster has numbered its "
+                        "versions differently. Delete them there, or use another cluster."
+                    )
+                    break
 
     def _read_deployment(self, deployment_id: str, report: Report) -> Json:
         deployment = self._deployments[deployment_id]
@@ -163,13 +192,15 @@ class Models:
         return {"id": deployment_id, **names, "files": files}
 
     def _is_model(self, resource: Json) -> bool:
-        return bool(self._by_file[resource["deploymentId"], resource["name"]]) or resource["name"].endswith(".form")
+        return bool(self._by_file[resource["deploymentId"], resource["name"]]) or _is_form(resource)
 
     def _read_file(self, resource: Json) -> Json:
         path = join_path("deployment", resource["deploymentId"], "resources", resource["id"], "data")
+        content = self._source.send("GET", path).content
         return {
             "name": resource["name"],
-            "content_base64": b64encode(self._source.send("GET", path).content).decode(),
+            "content_base64": b64encode(content).decode(),
+            "form_version": self._forms.find_number(resource, content) if _is_form(resource) else 0,
             "definitions": self._by_file[resource["deploymentId"], resource["name"]],
         }
 
@@ -183,15 +214,14 @@ class Models:
                 if row["id"] not in refusals:
                     continue
                 numbered = f"numbered:{row['version']}:{name}"
+                may_be_selected = not calls.isdisjoint(_name_selectors(name, row["version"]))
                 if row is versions[-1] and is_needed:
                     report.problems.append(f"{row['resource']} ({row['id']}): {refusals[row['id']]}")
-                elif numbered in calls_of_latest:
+                elif numbered in calls_of_latest or (may_be_selected and row["id"] in self._displaced):
                     subject = f"A process is bound to this version of {row['resource']} ({row['id']})"
                     report.problems.append(f"{subject}: {refusals[row['id']]}")
-                elif numbered in calls:
-                    message = (
-                        "This version is left out, so the older processes that are bound to it will get incidents."
-                    )
+                elif may_be_selected:
+                    message = "This version is left out, so the processes that are bound to it will get incidents."
                     report.warn(f"{message} {refusals[row['id']]}", row["id"])
                 else:
                     report.warn(f"This version is left out. {refusals[row['id']]}", row["id"])
@@ -219,6 +249,16 @@ class Models:
                     f"It stays in the source, and may use “{name}” too. No message or signal reaches both engines."
                 )
                 report.warn(message, other["id"] + (f" of the tenant {other['tenantId']}" if other["tenantId"] else ""))
+
+
+def _is_form(resource: Json) -> bool:
+    return bool(resource["name"].endswith(".form"))
+
+
+def _name_selectors(name: str, version: int) -> list[str]:
+    """Return the cluster's names for the bindings to a number that can select a version."""
+    any_id = f"{name.partition(':')[0]}:{COMPUTED}"
+    return [f"numbered:{number}:{target}" for number in (version, COMPUTED) for target in (name, any_id)]
 
 
 def _describe_definition(kind: str, row: Json) -> Json:

@@ -53,7 +53,7 @@ def name_tagged(name: str, tag: str) -> str:
     return f"tagged:{tag!r}:{name}"
 
 
-def name_numbered(name: str, number: int) -> str:
+def name_numbered(name: str, number: int | str) -> str:
     """Return the name of one version of a model."""
     return f"numbered:{number}:{name}"
 
@@ -189,10 +189,11 @@ def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:
 
 
 def list_numbered(process: Process) -> Iterator[str]:
-    """Yield the names of the versions to which a process is bound by a constant number."""
-    for _, kind, target, binding in _list_references(process):
-        if target and isinstance(number := _read_fixed_choice(binding), int):
-            yield name_numbered(name_target(kind, target), number)
+    """Yield the names of the versions to which a process is bound by number, with `*` for a computed id or number."""
+    for _, kind, target, binding in _list_links(process):
+        if binding.is_by_number and target != "":
+            number = _read_fixed_choice(binding)
+            yield name_numbered(name_target(kind, target or "*"), "*" if number is None else number)
 
 
 def find_called(state: State, process: Process, warnings: Warnings) -> Iterator[int]:

@@ -51,11 +51,12 @@ class Definition(msgspec.Struct):
 
 
 class SourceFile(msgspec.Struct):
-    """A deployed file, with those of its definitions that are to be imported."""
+    """A deployed file, with those of its definitions that are to be imported. A form has only a number."""
 
     name: str
     content: bytes
     definitions: list[Definition] = []
+    form_version: int = 0
 
 
 class SourceDeployment(msgspec.Struct):
@@ -76,6 +77,7 @@ class FileOutcome(msgspec.Struct):
     calls: list[str] = []
     event_names: list[str] = []
     is_known: bool = False
+    is_number_taken: bool = False
 
 
 class _Version(msgspec.Struct):
@@ -85,6 +87,7 @@ class _Version(msgspec.Struct):
     model: Model
     definitions: list[Definition]
     known_key: int
+    form_version: int = 0
 
 
 class ImportedModels(Deployments):
@@ -146,6 +149,7 @@ class ImportedModels(Deployments):
                     self._check_version(version, source.start_timers, outcomes[file.name])
             except CommandRejected as rejection:
                 outcomes[file.name].refusal = rejection.message
+                outcomes[file.name].is_number_taken = any(map(self._has_number, file.definitions))
                 continue
             versions += read
             outcomes[file.name].is_known = bool(read) and all(version.known_key for version in read)
@@ -172,7 +176,9 @@ class ImportedModels(Deployments):
         versions = []
         for model in models:
             if isinstance(model, Form):
-                versions.append(_Version(file.name, model, [], self._find_form(model)))
+                versions.append(
+                    _Version(file.name, model, [], self._find_form(model, file.form_version), file.form_version)
+                )
             elif own := [wanted.pop(name) for name in _list_names(model) if name in wanted]:
                 known_key = min(self._find_definition(it, file.content) for it in own) if checks_order else 0
                 versions.append(_Version(file.name, model, own, known_key))
@@ -205,26 +211,35 @@ class ImportedModels(Deployments):
             return file.former_ids.get(model_id, "")
         return self._state.processes.read_former_id(key)
 
-    def _find_form(self, form: Form) -> int:
+    def _has_number(self, definition: Definition) -> bool:
+        return definition.version in self._state.catalogue.list_keys(ResourceKind(definition.kind), definition.key)
+
+    def _list_equal_forms(self, form: Form) -> dict[int, int]:
+        """Return the keys of the versions with this content, by their numbers."""
+        keys = self._state.catalogue.list_keys(ResourceKind.FORM, form.id)
+        return {number: key for number, key in keys.items() if self._read_content(key) == form.content}
+
+    def _find_form(self, form: Form, number: int) -> int:
         """Return the key of an equal form from before the import, unless the import has added a version since.
 
-        The source shows no ids or numbers of forms. It has counted even an unchanged form in each deployment, so the
-        import does too: a task may be bound to a number.
+        The source counts even an unchanged form in each deployment, so one with a new number is a new version.
         """
-        state = self._state
-        status = state.controls.current_import
-        keys = state.catalogue.list_keys(ResourceKind.FORM, form.id).values()
-        if status is not None and max(keys, default=0) > status.last_key:
+        status = self._state.controls.current_import
+        latest_key = self._state.catalogue.find_latest(ResourceKind.FORM, form.id)
+        if self._number_form(form, number) == number or (status is not None and latest_key > status.last_key):
             return 0
-        return max((key for key in keys if state.resources.by_key[key].content == form.content), default=0)
+        equal = self._list_equal_forms(form)
+        return equal.get(number) or max(equal.values(), default=0)
 
-    def _number_form(self, form: Form) -> int:
+    def _number_form(self, form: Form, wanted: int) -> int:
         """The versions that an aborted import has deleted must not shift the numbers of the next one."""
-        return max(self._state.catalogue.list_keys(ResourceKind.FORM, form.id), default=0) + 1
+        return max(wanted, max(self._state.catalogue.list_keys(ResourceKind.FORM, form.id), default=0) + 1)
 
     def _check_version(self, version: _Version, timers: list[StartTimer], outcome: FileOutcome) -> None:
         model = version.model
         outcome.warnings += [warning.message for warning in model.warnings]
+        if isinstance(model, Form) and (number := version.form_version):
+            outcome.is_number_taken = number not in (self._number_form(model, number), *self._list_equal_forms(model))
         if not isinstance(model, Process):
             return
         self._plan_start_events(version.file_name, model, only=(EventType.MESSAGE, EventType.SIGNAL))
@@ -243,7 +258,9 @@ class ImportedModels(Deployments):
             numbers |= {name_target(ResourceKind(it.kind), it.key): it.version for it in version.definitions}
             if isinstance(form := version.model, Form):
                 known = catalogue.identify(version.known_key)[1] if version.known_key else 0
-                numbers[name_target(ResourceKind.FORM, form.id)] = known or self._number_form(form)
+                numbers[name_target(ResourceKind.FORM, form.id)] = known or self._number_form(
+                    form, version.form_version
+                )
         for version in versions:
             if isinstance(process := version.model, Process):
                 try:
@@ -256,7 +273,7 @@ class ImportedModels(Deployments):
         model = version.model
         former = {definition.key: (definition.version, definition.id) for definition in version.definitions}
         if isinstance(model, Form):
-            former[model.id] = self._number_form(model), ""
+            former[model.id] = self._number_form(model, version.form_version), ""
         if isinstance(model, Process):
             self._install(version.file_name, model, [], former[model.id])
         else:

@@ -33,7 +33,12 @@ class _Named(msgspec.Struct):
 def read_files(files: list[SourceResource]) -> list[SourceFile]:
     """Return a request's files for the core."""
     return [
-        SourceFile(it.name, it.content_base64, msgspec.convert(it.definitions, list[Definition], from_attributes=True))
+        SourceFile(
+            it.name,
+            it.content_base64,
+            msgspec.convert(it.definitions, list[Definition], from_attributes=True),
+            it.form_version,
+        )
         for it in files
     ]
 

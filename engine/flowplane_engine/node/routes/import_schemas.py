@@ -44,6 +44,9 @@ class SourceResource(Input, kw_only=True):
     name: _Name
     content_base64: Annotated[bytes, about(blank=True)]
     definitions: Annotated[list[SourceDefinition], msgspec.Meta(max_length=1000)] = []
+    form_version: Annotated[
+        int, msgspec.Meta(ge=0, le=2**30), about("A form's number in the source. With 0, it gets the next one.")
+    ] = 0
 
 
 class SourceStartTimer(Input, kw_only=True):
@@ -126,6 +129,7 @@ class ImportedFile(TypedDict):
     calls: list[str]
     event_names: list[str]
     is_known: Annotated[bool, about("The cluster had its versions before this request.")]
+    is_number_taken: Annotated[bool, about("Other versions in the cluster are in the way of its number.")]
 
 
 class ImportedFiles(TypedDict):

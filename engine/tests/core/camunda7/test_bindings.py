@@ -80,8 +80,8 @@ def test_it_needs_the_release_that_reads_it(file):
     ("file", "text"),
     [
         (line(with_form("userTask", "2")), "has no version 2, so no form is shown"),
-        (line(with_form("userTask", "1")), "an import does not count those that were deleted"),
-        (model(with_form("startEvent", "1")), "an import does not count those that were deleted"),
+        (line(with_form("userTask", "1")), "Without one, a cluster counts from 1"),
+        (model(with_form("startEvent", "1")), "Without one, a cluster counts from 1"),
         (model(with_form("startEvent", "${wanted}")), "a start has no variables yet"),
     ],
     ids=["missing", "task", "start", "computed start"],

@@ -278,10 +278,10 @@ def test_a_running_instance_finds_the_versions_whose_numbers_it_has(engines):
     )
     instance = start(engines, content, values(wanted="3"))
     (task,) = theirs.ids("task")
-    engines.run("stage")
+    engines.run("stage", "--form-versions", "check=1-4")
     engines.run("abort")
 
-    engines.move()
+    engines.move("--form-versions", "check=1-4")
 
     assert ours.get(f"task/{task}/deployed-form")["title"] == "b"
     ours.post(f"task/{task}/complete")

@@ -56,18 +56,15 @@ def _describe_execution(element: Element) -> Iterator[str]:
 
 def _describe_bindings(element: Element) -> Iterator[str]:
     called = element.call or element.decision
-    if called and called.binding and called.binding.is_by_number:
+    binding = called.binding if called else None
+    if element.job:
+        binding = element.job.form_binding
+    elif element is element.process.root.start:
+        binding = element.process.start_form_binding
+    if binding and binding.is_by_number:
         yield (
             "is bound to a version's number. An import keeps the numbers of Camunda 7. "
             "Without one, a cluster counts from 1, and gives an unchanged file no new version"
-        )
-    form_binding = element.job.form_binding if element.job else None
-    if element is element.process.root.start:
-        form_binding = element.process.start_form_binding
-    if form_binding and form_binding.is_by_number:
-        yield (
-            "is bound to a version's number of its form. A cluster counts a form's versions from 1, "
-            "and an import does not count those that were deleted in Camunda 7"
         )
 
 
