@@ -50,7 +50,7 @@ def evaluate_juel(text, variables):
     context.host = HOST
     HOST.outer = variables
     HOST.local = {}
-    expression = JuelExpression(f"${{{text}}}", has_task=True, can_write=True)
+    expression = JuelExpression(f"${{{text}}}", task_object="task", can_write=True)
     expression.evaluate_text(context)
     encode_json(expression.evaluate(context))
     expression.evaluate_stored(context)

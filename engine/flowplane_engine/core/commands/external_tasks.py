@@ -75,9 +75,6 @@ def work_on_external_task(tokens: Tokens, jobs: Jobs, key: int, work: ExternalWo
         case ExternalAction.FAIL:
             _check_worker(job, work.worker)
             _fail(tokens, jobs, job, work)
-            if job.owner.element.camunda7 is not None:
-                # In Camunda 7, the variables of a failure trigger no conditional event.
-                tokens.changes.unchecked.clear()
         case ExternalAction.THROW:
             _check_worker(job, work.worker)
             jobs.throw_error(key, work.code, work.message, work.variables)
@@ -107,11 +104,16 @@ def _fail(tokens: Tokens, jobs: Jobs, job: Job, work: ExternalWork) -> None:
     check_room(tokens, job.owner, merge(work.local_variables, work.variables))
     message = work.message[:MAX_MESSAGE_LENGTH]
     details = work.details[:MAX_DETAILS_LENGTH]
+    if jobs.throw_defined_error(job.key, work.variables, work.local_variables, (message, details)):
+        return
     jobs.fail(job.key, work.retries, work.duration_ms, message, NO_VARIABLES, is_manual=True, details=details)
     if work.variables != NO_VARIABLES:
         tokens.distribute(job.owner, work.variables, job.owner.key)
     if work.local_variables != NO_VARIABLES:
         tokens.write(job.owner.key, work.local_variables, job.owner.key)
+    if job.owner.element.camunda7 is not None:
+        # In Camunda 7, the variables of a failure trigger no conditional event.
+        tokens.changes.unchecked.clear()
 
 
 def _set_retries(tokens: Tokens, jobs: Jobs, job: Job, retries: int) -> None:

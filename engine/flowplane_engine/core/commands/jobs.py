@@ -96,10 +96,13 @@ class Jobs:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Job {key} is no task, and has no local variables.")
         else:
             check_room(self._tokens, job.owner, merge(local_variables, variables))
+        settings = job.owner.element.camunda7
+        if settings and settings.error_definitions and self.throw_defined_error(key, variables, local_variables):
+            return None
         may_be_late = self._turns.may_be_behind()
         if may_be_late and self._hold_result(job, variables, local_variables):
             return None
-        if (settings := job.owner.element.camunda7) and key in self._state.user_tasks:
+        if settings and key in self._state.user_tasks:
             camunda7_jobs.complete_user_task(self._tokens, job, settings, variables)
         elif not job.kind:
             listeners = job.owner.element.listeners
@@ -152,6 +155,8 @@ class Jobs:
         job = self._find_workable(key)
         if not is_manual:
             self._check_active(job)
+            if self.throw_defined_error(key, variables, NO_VARIABLES, (message, "")):
+                return
         check_room(self._tokens, job.owner, variables)
         if job.owner.element.camunda7 is not None:
             self._tokens.distribute(job.owner, variables, job.owner.key)
@@ -167,7 +172,19 @@ class Jobs:
             reason = message or "The worker has failed, and no retries are left."
             self._tokens.raise_incident(job.owner, IncidentReason.NO_RETRIES, reason, Step.BEGIN, key)
 
-    def throw_error(self, key: int, code: str, message: str, variables: bytes) -> None:
+    def throw_defined_error(
+        self, key: int, variables: bytes, local_variables: bytes, failure: tuple[str, str] | None = None
+    ) -> bool:
+        """Throw the error that a Camunda 7 model defines for a worker's report, and return whether there is one."""
+        job = self._find_workable(key)
+        error = camunda7_jobs.find_defined_error(self._tokens, job, variables, local_variables, failure)
+        if error is not None:
+            self.throw_error(key, *error, variables, local_variables)
+        return error is not None
+
+    def throw_error(
+        self, key: int, code: str, message: str, variables: bytes, local_variables: bytes = NO_VARIABLES
+    ) -> None:
         """Let a boundary event or event subprocess catch a worker's error; without one it is an incident."""
         job = self._find_workable(key)
         if job.listener_event:
@@ -181,7 +198,14 @@ class Jobs:
         catcher = self._catcher.find_catcher(job.owner, EventType.ERROR, code)
         if job.owner.element.camunda7 or (catcher and catcher[1].camunda7):
             camunda7_jobs.throw_error(
-                self._tokens, self._catcher, job, catcher, cause=cause, message=message, variables=variables
+                self._tokens,
+                self._catcher,
+                job,
+                catcher,
+                cause=cause,
+                message=message,
+                variables=variables,
+                local_variables=local_variables,
             )
             return
         if catcher:

@@ -40,6 +40,7 @@ class JuelHost:
         element: the current activity, if that is not the element of `instance`.
         event_name, flow_id: what the next listener is for.
         task_key, task_headers: the user task of a task listener.
+        external_task: the properties of `externalTask` that an execution lacks.
         writes: the variables that each scope is to get.
     """
 
@@ -51,6 +52,7 @@ class JuelHost:
     flow_id: str = ""
     task_key: int = 0
     task_headers: dict[str, str] = field(default_factory=dict)
+    external_task: Mapping[str, Stored] | None = None
     writes: dict[ElementInstance, dict[str, Stored]] = field(default_factory=dict)
     _changed: dict[ElementInstance, dict[str, Stored]] = field(default_factory=dict)
     _fields: dict[ElementInstance, Mapping[str, msgspec.Raw]] = field(default_factory=dict)
@@ -76,11 +78,11 @@ class JuelHost:
         self._changed.setdefault(scope, {})[name] = value
         self.writes.setdefault(scope, {})[name] = value
 
-    def assume(self, variables: bytes) -> None:
+    def assume(self, variables: bytes, *, is_local: bool = False) -> None:
         """Let expressions see a client's variables, which the caller writes before `writes`."""
         plain, types = detach_types(variables)
         for name, value in split(plain).items():
-            scope = self._find_scope(name, is_local=False)
+            scope = self._find_scope(name, is_local=is_local)
             self._changed.setdefault(scope, {})[name] = Stored(bytes(value), (types or {}).get(name, ""))
 
     def leave_item(self, loop: ElementInstance, *names: str) -> None:
@@ -115,6 +117,8 @@ class JuelHost:
 
     def get_property(self, owner: str, name: str) -> Stored:
         """See `Host`."""
+        if owner == "externalTask" and self.external_task and name in self.external_task:
+            return self.external_task[name]
         if name in _TASK_DATES:
             return Stored(join(read_attribute(self.task_headers, _TASK_DATES[name])), "Date")
         if name in ("assignee", "priority"):

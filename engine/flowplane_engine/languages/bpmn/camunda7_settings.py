@@ -32,6 +32,13 @@ class Transfer(NamedTuple):
     is_local: bool
 
 
+class ErrorDefinition(NamedTuple):
+    """The error that an external task throws if the condition holds when its worker completes or fails it."""
+
+    condition: JuelExpression
+    code: str
+
+
 class FormField(NamedTuple):
     """A field of a generated form. `type` is the model's word, such as `long`."""
 
@@ -74,6 +81,7 @@ class Settings:
     code_name: str = ""
     message_name: str = ""
     error_message: JuelExpression | None = None
+    error_definitions: Sequence[ErrorDefinition] = ()
     has_cardinality: bool = False
 
 

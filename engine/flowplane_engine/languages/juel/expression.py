@@ -44,9 +44,12 @@ class JuelExpression(Expression):
     __slots__ = ("_owners", "_tree", "names", "objects", "variable", "writes")
 
     def __init__(
-        self, text: str, *, has_task: bool = False, can_write: bool = False, unsupported: frozenset[str] = frozenset()
+        self, text: str, *, task_object: str = "", can_write: bool = False, unsupported: frozenset[str] = frozenset()
     ) -> None:
-        """`unsupported` names the methods and properties of `execution` and `task` that the host lacks."""
+        """`task_object` is `task` or `externalTask` where that exists beside `execution`.
+
+        `unsupported` names their methods and properties that the host lacks.
+        """
         super().__init__("")
         self.text = text
         self.is_constant = "${" not in text and "#{" not in text
@@ -54,7 +57,7 @@ class JuelExpression(Expression):
         self.names: frozenset[str] = frozenset()
         self.objects: frozenset[str] = frozenset()
         self.writes = False
-        self._owners = ("execution", "task") if has_task else ("execution",)
+        self._owners = ("execution", task_object) if task_object else ("execution",)
         self._tree = Node(Kind.LITERAL, text)
         if self.is_constant:
             return

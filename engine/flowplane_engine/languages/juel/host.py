@@ -24,7 +24,7 @@ class Host(Protocol):
         """Remove a variable, if it exists."""
 
     def get_property(self, owner: str, name: str) -> Stored:
-        """Return a property of `execution` or `task`, such as `processInstanceId`."""
+        """Return a property of `execution`, `task` or `externalTask`, such as `processInstanceId`."""
 
     def set_task_property(self, name: str, value: Stored) -> None:
         """Change a property of the task. The names `candidateUser` and `candidateGroup` add a candidate."""

@@ -14,9 +14,9 @@ from flowplane_engine.languages.juel.syntax import JuelSyntaxError, Kind, Node
 
 _WAY_OUT: Final = "Let a worker do this in an external task, and return the result as a variable"
 _GETTER: Final = re.compile(r"(?:get|is)([A-Z])(\w*)")
-_NOT_VALUES: Final = frozenset({"execution", "task", FUNCTIONS})
+_NOT_VALUES: Final = frozenset({"execution", "task", "externalTask", FUNCTIONS})
 # Camunda 7 provides these names itself, so they are never variables.
-_MISSING_OBJECTS: Final = frozenset({"authenticatedUserId", "externalTask", "caseExecution"})
+_MISSING_OBJECTS: Final = frozenset({"authenticatedUserId", "caseExecution"})
 
 
 class Inspection:
@@ -40,7 +40,7 @@ class Inspection:
         self._require_values([self._visit(tree, 0)])
 
     def _visit(self, node: Node, height: int) -> str:
-        """Return "execution" or "task" if that is the node's value, and otherwise ""."""
+        """Return the name of an object such as `execution` if that is the node's value, and otherwise ""."""
         if height > MAX_HEIGHT:
             raise JuelSyntaxError("this is nested too deeply")
         if node.kind is Kind.NAME:
@@ -68,7 +68,9 @@ class Inspection:
     def _visit_name(self, name: str) -> str:
         if name in self._owners:
             return name
-        if name in _MISSING_OBJECTS:
+        if name == "externalTask":
+            self.problems.append(f"{name} is not supported outside an error definition. Let the worker send a variable")
+        elif name in _MISSING_OBJECTS:
             self.problems.append(f"{name} is not supported. Pass the value in a variable of another name")
         self.names.add(name)
         return ""

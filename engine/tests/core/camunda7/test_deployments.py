@@ -30,7 +30,7 @@ REFUSED = {
     "from 0 to 100": node("userTask", "it", c_priority="500"),
     "give it a named message": node("receiveTask", "it"),
     "32 bits": external("it", c_taskPriority="9999999999"),
-    "resource role": node("userTask", "it", tag("potentialOwner")),
+    "outside an error definition": external("it", parameters({}, {"x": "${externalTask.errorMessage}"})),
     "decisionResult": node("businessRuleTask", "it", parameters({}, {"x": "${decisionResult}"}), c_decisionRef="d"),
 }
 
@@ -223,3 +223,32 @@ def test_the_report_only_warns_of_what_engine_rest_stores():
 
     assert previewer.result["is_valid"]
     assert [file["warnings"][0]["code"] for file in previewer.result["files"]] == ["NOT_EXECUTABLE", "INVALID_FORM"]
+
+
+ROLE = tag("potentialOwner", tag("resourceAssignmentExpression", tag("formalExpression", "sales")))
+ERROR_DEFINITION = tag("c:errorEventDefinition", errorRef="error", expression="${true}")
+
+
+@pytest.mark.parametrize(
+    "element", [node("userTask", "it", ROLE), external("it", ERROR_DEFINITION)], ids=["role", "error"]
+)
+def test_roles_and_error_definitions_need_the_release_that_reads_them(element):
+    scenario = Camunda7(line(external("a")))
+
+    with pytest.raises(CommandRejected, match=r"tasks need release 1\.9\.0"):
+        scenario.do(scenario.engine.deploy, [("a.bpmn", line(element))], max_format=6, choice=DialectChoice.CAMUNDA7)
+
+
+IGNORED = {
+    "an empty role": node("userTask", "it", tag("humanPerformer")),
+    "the role of a service task": external("it", ROLE),
+    "an empty error definition": external("it", tag("c:errorEventDefinition", errorRef="error")),
+    "the error definition of an expression": node("serviceTask", "it", ERROR_DEFINITION, c_expression="${1}"),
+}
+
+
+@pytest.mark.parametrize("case", IGNORED)
+def test_what_camunda_7_ignores_gets_a_warning(case):
+    (deployed,) = Camunda7(line(IGNORED[case])).deployed
+
+    assert [warning[:2] for warning in deployed.warnings] == [("it", "IGNORED_SETTING")]

@@ -65,5 +65,5 @@ def make_context(host=None, **limits):
 
 def compute(text, host=None, **limits):
     """Return the value of a text, and its type."""
-    stored = JuelExpression(text, has_task=True, can_write=True).evaluate_stored(make_context(host, **limits))
+    stored = JuelExpression(text, task_object="task", can_write=True).evaluate_stored(make_context(host, **limits))
     return json.loads(stored.json), stored.type

@@ -62,7 +62,7 @@ def test_what_cannot_run_is_known_beforehand(text, reason):
 @pytest.mark.parametrize("text", ["${execution.eventName}", "${task.execution.getEventName()}"])
 def test_what_a_host_lacks_is_refused(text):
     assert compute(text) == ("eventName of execution", "String")
-    assert "not supported" in JuelExpression(text, has_task=True, unsupported=frozenset({"eventName"})).error
+    assert "not supported" in JuelExpression(text, task_object="task", unsupported=frozenset({"eventName"})).error
 
 
 @pytest.mark.parametrize(

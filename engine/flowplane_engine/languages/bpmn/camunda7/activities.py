@@ -9,8 +9,16 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
-from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate, TaskPriority, VersionNumber
+from flowplane_engine.languages.bpmn.camunda7.expressions import (
+    Candidates,
+    ComputedText,
+    TaskDate,
+    TaskPriority,
+    VersionNumber,
+)
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
+from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, list_assignees, list_candidates
+from flowplane_engine.languages.bpmn.camunda7_settings import ErrorDefinition
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, parse_version, read_setting
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.languages.bpmn.generated_forms import GENERATED_FORM_ID, has_generated_form
@@ -34,7 +42,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.reading.source import Source
 
 _RESULT_SHAPES: Final = ("singleEntry", "singleResult", "collectEntries", "resultList")
-_TASK_ATTRIBUTES: Final = ("assignee", "candidateUsers", "candidateGroups", "priority", "dueDate", "followUpDate")
+_TASK_ATTRIBUTES: Final = ("priority", "dueDate", "followUpDate")
 _RETRIES: Final = Expression(DEFAULT_RETRIES)
 
 
@@ -81,6 +89,24 @@ class ActivityReader:
         elif not topic:
             self._refuse("is an external task without a topic: give it one")
         self._add_job(self._read("a topic", topic), {}).priority = self._read_priority(holder)
+        definitions = map(self._read_error_definition, list_extensions(holder, "errorEventDefinition"))
+        self._settings.error_definitions = list(filter(None, definitions))
+
+    def _read_error_definition(self, xml: XmlElement) -> ErrorDefinition | None:
+        source = self._source
+        source.newest_feature = "Error definitions of external tasks"
+        text = document.attribute(xml, "expression")
+        condition = source.read_juel(self._xml, "an error definition", text, task_object="externalTask")
+        error_id = document.reference(xml, "errorRef")
+        if condition.is_constant or not error_id:
+            text = "has an error definition without an error or a ${…} expression. It is ignored, as it is in Camunda 7"
+            source.warnings.add(self._xml, WarningCode.IGNORED_SETTING, text)
+            return None
+        error = source.definitions.get(error_id)
+        code = error_id if error is None else document.attribute(error, "errorCode")
+        if not code:
+            self._refuse("has an error definition whose error has no code: give it one")
+        return ErrorDefinition(condition, code)
 
     def _read_priority(self, holder: XmlElement) -> Expression | None:
         process = next(holder.iterancestors(f"{document.BPMN}process"))
@@ -147,6 +173,7 @@ class ActivityReader:
                 job.computed_headers[HEADER_PREFIX + name] = ComputedText(value.text)
         job.form_id = self.read_form_id()
         job.form_binding = self.read_binding("formRef")
+        self._read_assignment(job)
         for name in _TASK_ATTRIBUTES:
             if text := read_setting(xml, name):
                 job.computed_headers[HEADER_PREFIX + name] = self._read_attribute(name, text)
@@ -154,6 +181,23 @@ class ActivityReader:
             job.computed_headers[f"{HEADER_PREFIX}externalReference"] = self._read("a form key", key)
         elif has_generated_form(xml):
             job.computed_headers[FORM_KEY_HEADER] = Expression(EMBEDDED_PREFIX + GENERATED_FORM_ID)
+
+    def _read_assignment(self, job: Job) -> None:
+        if any(document.child(self._xml, role) is not None for role in ROLES):
+            self._source.newest_feature = "Resource roles of user tasks"
+        assignees = list_assignees(self._xml)
+        if len(assignees) > 1:
+            self._refuse("has several assignees: keep either one humanPerformer or camunda:assignee")
+        elif assignees:
+            job.computed_headers[f"{HEADER_PREFIX}assignee"] = self._read_attribute("assignee", assignees[0])
+        for name, texts in list_candidates(self._xml).items():
+            joined = ",".join(texts)
+            # A text that begins with a bracket is one list in JSON.
+            if len(texts) > 1 and not joined.startswith("[") and ("${" in joined or "#{" in joined):
+                parts = [self._read(f"a value for {name}", text) for text in texts]
+                job.computed_headers[HEADER_PREFIX + name] = Candidates(parts)
+            elif texts:
+                job.computed_headers[HEADER_PREFIX + name] = self._read_attribute(name, joined)
 
     def _read_attribute(self, name: str, text: str) -> JuelExpression:
         value = self._read(f"a value for {name}", text)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.resource_roles import ROLES, read_role
 from flowplane_engine.languages.bpmn.camunda7.suggestions import suggest_expression
 from flowplane_engine.languages.bpmn.dialects import CAMUNDA7_NAMESPACES, local_name, read_setting
 from flowplane_engine.languages.bpmn.problems import shorten
@@ -48,6 +49,7 @@ _TRANSFER: Final = "source sourceExpression target variables local"
 _ELEMENTS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "constraint": ("name config", ("validation",)),
     "entry": ("key", ("map",)),
+    "errorEventDefinition": ("id errorRef expression", _SERVICES),
     "executionListener": ("event expression class delegateExpression", ("process", *_OWNERS)),
     "expression": ("", ("field",)),
     "field": ("name stringValue expression", (*_SERVICES, *_LISTENERS)),
@@ -81,12 +83,10 @@ _WITHOUT_EFFECT: Final = {
         "roles and scopes decide who can start a process",
     ),
 }
-_ASSIGNMENT: Final = "is assigned by a resource role: use assignee, candidateUsers or candidateGroups"
 _REFUSED_STANDARD: Final = {
     "transaction": "is not supported: use a subprocess, with error events and compensation in place of cancel events",
     "adHocSubProcess": "is not supported in a Camunda 7 model: use an ordinary subprocess",
     "complexGateway": "is not supported: use an inclusive gateway",
-    **dict.fromkeys(("humanPerformer", "potentialOwner"), _ASSIGNMENT),
 }
 _IGNORED_STANDARD: Final = (
     *("assignment", "transformation", "loopDataOutputRef", "outputDataItem", "complexBehaviorDefinition"),
@@ -95,7 +95,6 @@ _IGNORED_STANDARD: Final = (
 _WAYS_OUT: Final = {
     "connector": "make it an external task, and let a worker call the service",
     "caseRef": "model the CMMN case as a process, and call that",
-    "errorEventDefinition": "let the worker throw the BPMN error",
     "formProperty": "use form fields, or link a form file",
     "businessKey": "send the business key with the request that starts the instance",
     "resource": "write the condition as an expression",
@@ -139,7 +138,9 @@ class SettingsCheck:
             self._source.problems.add(owner, _REFUSED_STANDARD[kind])
         elif kind == "standardLoopCharacteristics":
             self._warn(owner, "has a loop marker, but runs once, as it does in Camunda 7: repeat it with a gateway")
-        elif kind in _IGNORED_STANDARD:
+        elif kind in _IGNORED_STANDARD or (
+            kind in ROLES and not (document.kind(owner) == "userTask" and read_role(xml))
+        ):
             self._warn(owner, f"has BPMN's {kind}, which is ignored, as it is in Camunda 7")
         elif kind in ("condition", "conditionExpression") and xml.get("language", "juel").lower() != "juel":
             example = suggest_expression(xml) or " such as ${total > 5}"
@@ -167,6 +168,8 @@ class SettingsCheck:
             return False
         if parent == "signalEventDefinition":
             attributes = _TRANSFER
+        if name == "errorEventDefinition" and not read_setting(xml.getparent().getparent(), "type"):
+            self._warn(owner, "is no external task, so its error definitions are ignored, as they are in Camunda 7")
         if name == "field" and read_setting(xml.getparent().getparent(), "type"):
             self._warn(owner, "has fields, which an external task does not get: use extension properties")
         for key, value in xml.items():

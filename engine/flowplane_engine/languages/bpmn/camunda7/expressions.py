@@ -9,7 +9,7 @@ from flowplane_engine.languages.bpmn.assignments import write_time
 from flowplane_engine.languages.bpmn.dialects import parse_version
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.times import respell
-from flowplane_engine.languages.feel import Context, EvaluationError, due_time
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text, due_time, type_name
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.languages.juel.evaluation import MissingVariable
 
@@ -25,6 +25,27 @@ class ComputedText(JuelExpression):
     def evaluate(self, context: Context, *expected: str) -> str | None:
         """Return the value as Java writes it."""
         return self.evaluate_text(context)
+
+
+class Candidates(Expression):
+    """The candidate users or groups of a user task. Each part gives a list, or names with commas between them."""
+
+    def __init__(self, parts: list[JuelExpression]) -> None:
+        super().__init__("")
+        self.text = ",".join(part.text for part in parts)
+        self.is_constant = False
+        self._parts = parts
+
+    def evaluate(self, context: Context, *expected: str) -> list[Any]:
+        """Return the names of all parts. The task's creation refuses any other item."""
+        names = []
+        for part in self._parts:
+            value = part.evaluate(context)
+            if type_name(value) in ("string", "number"):
+                names += as_text(value).split(",")
+            elif value is not None:
+                names += value if isinstance(value, list) else [value]
+        return names
 
 
 class TaskDate(JuelExpression):

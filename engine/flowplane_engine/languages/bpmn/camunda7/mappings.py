@@ -54,7 +54,8 @@ def _read_value(source: Source, owner: XmlElement, purpose: str, xml: XmlElement
 
 
 def _refuse_script(source: Source, owner: XmlElement, purpose: str, script: XmlElement) -> None:
-    suggestion = suggest_expression(script, can_write=True, has_task=local_name(script.getparent()) == "taskListener")
+    task_object = "task" if local_name(script.getparent()) == "taskListener" else ""
+    suggestion = suggest_expression(script, can_write=True, task_object=task_object)
     source.problems.add(owner, f"has a script in {purpose}: write an expression, or {_USE_A_TASK}{suggestion}")
 
 
@@ -99,6 +100,8 @@ def read_listeners(source: Source, xml: XmlElement, kind: str, *events: str) -> 
         elif not text:
             source.problems.add(xml, f"has {purpose} without an expression: add one, or remove the listener")
         else:
-            expression = source.read_juel(xml, purpose, text, can_write=True, has_task=kind == "task")
+            expression = source.read_juel(
+                xml, purpose, text, can_write=True, task_object="task" if kind == "task" else ""
+            )
             listeners.setdefault(event, []).append(expression)
     return listeners

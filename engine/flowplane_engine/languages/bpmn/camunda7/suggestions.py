@@ -19,7 +19,7 @@ _STRING: Final = re.compile(r"""("[^"]*"|'[^']*')""")
 _SCRIPT_ONLY: Final = re.compile(r"[{}\n]|\b(undefined|this)\b|\.(length|size)\b(?!\()|(?<![.\w])[A-Z]\w*\.")
 
 
-def suggest_expression(script: XmlElement, *, can_write: bool = False, has_task: bool = False) -> str:
+def suggest_expression(script: XmlElement, *, can_write: bool = False, task_object: str = "") -> str:
     """Return a sentence to append to a script's problem, or "" if no similar expression would deploy."""
     language = (script.get("scriptFormat") or script.get("language", "")).lower()
     text = document.text(script).removeprefix("return ").rstrip("; ")
@@ -36,6 +36,6 @@ def suggest_expression(script: XmlElement, *, can_write: bool = False, has_task:
     if _SCRIPT_ONLY.search(code) or "$" in text or re.search(r"""["']\s*\+|\+\s*["']""", text):
         return ""
     formula = f"${{{''.join(parts)}}}"
-    if JuelExpression(formula, can_write=can_write, has_task=has_task, unsupported=UNSUPPORTED_JUEL).error:
+    if JuelExpression(formula, can_write=can_write, task_object=task_object, unsupported=UNSUPPORTED_JUEL).error:
         return ""
     return f". Try {formula}, and test it, because its operators convert types: '1' == 1 is true"

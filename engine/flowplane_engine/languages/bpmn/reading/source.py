@@ -86,13 +86,13 @@ class Source:
         return self.read_value(owner, purpose, text if text.startswith("=") else f"={text}")
 
     def read_juel(
-        self, owner: XmlElement, purpose: str, text: str, *, can_write: bool = False, has_task: bool = False
+        self, owner: XmlElement, purpose: str, text: str, *, can_write: bool = False, task_object: str = ""
     ) -> JuelExpression:
         """Return a text of a Camunda 7 model."""
         if self.is_new and len(text) > MAX_EXPRESSION_LENGTH and ("${" in text or "#{" in text):
             self.problems.add(owner, f"has {purpose} of over {MAX_EXPRESSION_LENGTH:,} characters: shorten it")
             text = "${null}"
-        expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=UNSUPPORTED_JUEL)
+        expression = JuelExpression(text, task_object=task_object, can_write=can_write, unsupported=UNSUPPORTED_JUEL)
         if expression.error:
             self.problems.add(owner, f"has {purpose} that cannot run: {expression.error}")
         else:

@@ -1,4 +1,4 @@
-"""The methods of `execution`, and of a task listener's `task`."""
+"""The methods of `execution`, of a task listener's `task`, and of an error definition's `externalTask`."""
 
 from __future__ import annotations
 
@@ -68,6 +68,8 @@ _define_properties("execution task", "id processInstanceId processDefinitionId e
 _define_properties("execution", "processBusinessKey businessKey activityInstanceId")
 _define_properties("execution", "currentActivityId currentActivityName currentTransitionId")
 _define_properties("task", "name assignee taskDefinitionKey executionId priority dueDate followUpDate createTime")
+_define_properties("externalTask", "id processInstanceId processDefinitionId tenantId executionId activityInstanceId")
+_define_properties("externalTask", "errorMessage errorDetails retries workerId topicName priority activityId")
 define("task", {"getExecution()": lambda run, _: Owner("execution")})
 define(
     "execution task",
