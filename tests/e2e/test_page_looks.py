@@ -12,6 +12,7 @@ from django.template.loader import get_template, render_to_string
 from django.template.loader_tags import BlockNode
 from playwright.sync_api import expect
 
+from embedded.setup import CHECKOUT
 from tools.screenshots.tour import browser
 
 pytestmark = pytest.mark.browser
@@ -25,6 +26,7 @@ COUNT_LINES = """(it) => {
 }"""
 LONG_NAME = "Insurance claim settlement, reworked for 2027"
 NOW = datetime(2027, 1, 3, tzinfo=UTC)
+SAMPLE_DECISION = CHECKOUT / "engine/flowplane_engine/view/actions/manual/sample/sample-risk.dmn"
 
 
 @pytest.fixture
@@ -88,6 +90,21 @@ def test_the_editor_leaves_a_label_of_one_word_whole(tab):
     tab.evaluate(opening, [model, layout])
 
     expect(tab.locator(".djs-container > svg tspan")).to_have_text(names)
+
+
+def test_the_diagram_of_a_single_decision_lies_clear_of_the_files_name(tab):
+    libraries = render_to_string("console/workflows/editor/libraries.html", {"draft": {"file_type": "dmn"}})
+    bar = '<div id="decision-bar"><select id="decision-view"></select><label><input id="decision-id"></label></div>'
+    show(tab, f'{libraries}{bar}<div id="editor-canvas" style="height: 500px"></div>')
+    for name in ("dialects.js", "libraries.js"):
+        tab.add_script_tag(url=f"/static/console/editor/{name}")
+    tab.evaluate("(text) => editorLibraries.dmn(text, () => {}).then(() => null)", SAMPLE_DECISION.read_text())
+
+    tab.get_by_role("button", name="View DRD").click()
+
+    decision = tab.locator(".djs-shape").bounding_box()
+    name = tab.locator(".dmn-definitions").bounding_box()
+    assert decision["y"] > name["y"] + name["height"]
 
 
 def test_the_editor_shows_a_long_name_and_a_readable_link_in_a_tooltip(tab):

@@ -163,8 +163,9 @@ window.editorLibraries = (() => {
     modeler.on("viewer.created", ({ viewer }) => viewer.on("commandStack.changed", ({ trigger }) => trigger !== "clear" && onChange()));
     const { warnings } = await modeler.importXML(asDmn13(text));
     const decisions = modeler.getViews().filter((it) => it.type !== "drd");
+    // The diagram keeps this position while a decision is open.
+    if (modeler.getActiveView().type === "drd") fit(modeler.getActiveViewer().get("canvas"));
     if (decisions.length === 1) await modeler.open(decisions[0]);
-    else if (modeler.getActiveView().type === "drd") fit(modeler.getActiveViewer().get("canvas"));
     const write = await makeWriter(modeler, { ...readDialect(text), fromLibrary: (written) => written });
     connectDecisionBar(modeler);
     let marked = [];
