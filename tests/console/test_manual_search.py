@@ -37,6 +37,8 @@ def test_a_question_leads_to_its_section(client):
         ("worker gets no jobs", "my-worker-gets-no-jobs"),
         ("certificate verify failed", "certificate-verify-failed"),
         ("message not correlated", "a-message-is-not-correlated"),
+        ("send a message to a waiting instance", "sending-a-message-to-an-instance"),
+        ("alert me if a process fails", "get-alerted-when-something-fails"),
         ("vacation", "before-a-holiday-choose-a-substitute"),
         ("undo completed task", "undo-a-task-completed-by-mistake"),
         ("forgot password", "i-forgot-my-password"),
