@@ -76,7 +76,8 @@ def plot_load(request: HttpRequest, load: Json) -> Json:
     slow = [period for period in day.values() if period and period.bottleneck is not Bottleneck.NONE]
     if slow and not shown["is_slow"]:
         since, until = (datetime.fromtimestamp(slow[-1].start + offset, zone) for offset in (0, PERIOD_SECONDS))
-        shown["earlier"] = f"Last finding, between {since:%H:%M} and {until:%H:%M}: {explain_load(slow[-1])}"
+        end = "now" if until > timezone.now() else f"{until:%H:%M}"
+        shown["earlier"] = f"Last finding, between {since:%H:%M} and {end}: {explain_load(slow[-1])}"
     return shown
 
 

@@ -3,11 +3,13 @@
 import json
 import time
 from dataclasses import asdict
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import pytest
 import urllib3
 
+from console.workflows.load import plot_load
 from embedded.http_client import wait_for
 from flowplane_shared.load import Bottleneck, LoadPeriod, list_starts
 from provisioning.backends.engine.client import NodeResponse
@@ -57,6 +59,17 @@ def test_an_earlier_bottleneck_stays_visible(site, region, cluster, recent, sent
     assert sentence in text
     assert "Writing to the log takes 250 ms" in text
     assert text.count('<rect class="bottleneck"') == 1
+
+
+@pytest.mark.parametrize(("minute", "end"), [(15, "now"), (25, "16:20")])
+def test_an_earlier_bottleneck_never_ends_in_the_future(rf, monkeypatch, minute, end):
+    start = datetime(2027, 1, 3, 16, tzinfo=UTC)
+    monkeypatch.setattr("django.utils.timezone.now", lambda: start.replace(minute=minute))
+    load = {"recent": CALM, "periods": [SLOW | {"start": int(start.timestamp())}], "missing_nodes": []}
+
+    shown = plot_load(rf.get("/"), load)
+
+    assert f"between 16:00 and {end}:" in shown["earlier"]
 
 
 @pytest.mark.parametrize("member", ["bottleneck", "sync_ms", "process_id"])
