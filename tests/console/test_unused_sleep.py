@@ -84,7 +84,7 @@ def test_the_console_proposes_sleep_for_development(browser, alice, orders, stag
 
     preview = session.post(page("cluster_preview"), form).content.decode()
 
-    assert ("It sleeps when it is unused" in preview) == sleeps
+    assert ("The cluster sleeps when it is unused" in preview) == sleeps
 
 
 @pytest.mark.parametrize("lacks_waker", [True, False])
