@@ -20,8 +20,10 @@ book.prices.create(meter="running_time", size="small", price=7)
 book.prices.create(meter="instances", price=5, per=1000)
 PriceBook.objects.filter(pk=book.pk).update(published_at=period.since)
 UsageSpan.objects.filter(resource=orders, until=None).update(since=period.since)
+disk = UsageSpan.objects.get(resource=orders, meter="storage", until=None)
 payments = Resource.objects.create(id=uuid4(), name="payments", kind=orders.kind, region=orders.region, **own)
 UsageSpan.objects.create(resource=payments, meter="running_time", size="resilient", level=1, since=period.since, **own)
+UsageSpan.objects.create(resource=payments, meter="storage", level=disk.level * 3, since=period.since, **own)
 for day in period.days[: now.day - 1]:
     instances = (60_000 if day.weekday() < 5 else 15_000) + day.day * 7919 % 9000
     InstanceCount.objects.create(resource=orders, hour=start_of(day), instances=instances, **own)

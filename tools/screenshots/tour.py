@@ -234,8 +234,10 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         shop.fill()
         ada.page.reload()
         expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
+        # The medians follow the other figures by some seconds.
+        expect(ada.page.locator("a[id^='performance-']")).to_have_count(2)
         writer.capture(ada.page, "cluster", DESKTOP)
-        ada.page.get_by_role("link", name="Order fulfilment").click()
+        ada.page.get_by_role("link", name="Order fulfilment", exact=True).click()
         writer.capture(ada.page, "process", DESKTOP)
         ada.page.get_by_role("link", name="Performance", exact=True).click()
         expect(ada.page.locator("#median")).to_be_visible()
@@ -253,7 +255,7 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         ada.watch_shop(cluster_id, shop)
         writer.capture(ada.page, "monitors", (DESKTOP[0], 1200))
         open_sample_task(ada.page, shop, f"{public_url}/clusters/{cluster_id}")
-        writer.capture(ada.page, "task", (DESKTOP[0], 700))
+        writer.capture(ada.page, "task", (DESKTOP[0], 800))
         if machine is not None:
             become_operator(ada.page, machine, ada.email, PASSWORD)
             ada.open(f"/operator/provisioning/cluster/{cluster_id}/change/")
