@@ -2,6 +2,7 @@
 
 import json
 from itertools import count, permutations
+from math import inf
 
 import msgspec
 from flowplane_engine.core.commands.recovery import repeat_requests
@@ -84,7 +85,7 @@ class Partitions:
             for sender, receiver in permutations(self.ids, 2):
                 self.carry(sender, receiver)
             for partition, leader in self.leaders.items():
-                while leader.state.holds and leader.next_due() <= self.now:
+                while leader.state.holds and (leader.next_due() or inf) <= self.now:
                     self.do(partition, "process_due")
         for partition, leader in self.leaders.items():
             follower = self.followers[partition].engine

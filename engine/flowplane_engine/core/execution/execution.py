@@ -157,7 +157,9 @@ class Execution:
                     tokens.moments.end(tokens.events[first_event:])
                     first_event = len(tokens.events)
                 if self._state.holds:
-                    if self._turns.woken and checks < CHECKS_AT_ONCE and done < MAX_STEPS // 2:
+                    # If an event's steps were postponed, the next event could replace its variables.
+                    has_room = done < MAX_STEPS // 2 and self._has_half_left(last_byte, last_effort)
+                    if self._turns.woken and checks < CHECKS_AT_ONCE and has_room:
                         checks += 1
                         self._arrivals.continue_woken()
                         continue
@@ -170,6 +172,10 @@ class Execution:
                 return
             portion = portion or Portion()
             self._messages.correlate_buffered_messages(portion)
+
+    def _has_half_left(self, last_byte: int, last_effort: float) -> bool:
+        has_bytes = self._tokens.written_bytes < last_byte - MAX_WRITTEN_BYTES // 2
+        return has_bytes and self._effort < last_effort - MAX_EFFORT / 2
 
     def _check_conditions(self, steps_left: int, last_effort: float) -> int:
         """Check the conditions whose variables have changed, and return how many there were."""

@@ -42,7 +42,7 @@ class JuelStep:
         self._tokens = tokens
         self.instance = instance
         self.host = JuelHost(tokens.state.open_scopes, instance, tokens.state.controls.tenant_id)
-        self.context = Context({}, tokens.state.now, tokens.state.cluster_variables.platform)
+        self.context = Context({}, tokens.moments.find_now(instance), tokens.state.cluster_variables.platform)
         self.context.host = self.host
         tokens.contexts.append(self.context)
 

@@ -42,10 +42,10 @@ class Moments(dict[int, Moment]):
         self._state = state
         self._emit = emit
         self._can_catch_up = can_catch_up
-        # The waits that begin in the past, each timer with its delay.
+        # The waits that begin in the past, each timer with how much later it would be due from the present.
         self._backdated: list[tuple[Wait, int]] = []
-        # The keys of the trees whose present steps have evaluated `now()`.
-        self.clock_readers: set[int] = set()
+        # By its key: how much later a timer with an expression would be due if it began in the present.
+        self.computed_delays: dict[int, int] = {}
 
     def find_time(self, instance: ElementInstance) -> int:
         """Return the time at which an instance moves."""
@@ -89,17 +89,12 @@ class Moments(dict[int, Moment]):
             return state.now
         return moment.time if self.catches_up(owner, moment.time) else state.now
 
-    def find_start_of(self, element: Element, owner: ElementInstance) -> int:
-        """Return from when one new timer counts.
-
-        `now()` is the present. A duration such as `deadline - now()` would end too early if it began in the past.
-        """
-        event = element.event
-        assert event is not None
-        is_computed = event.timer_kind is not TimerKind.DATE and not event.timer.is_constant
-        if is_computed and owner.root.key in self.clock_readers:
+    def find_now(self, instance: ElementInstance) -> int:
+        """Return the value of `now()`. It must fit the start of timers, or `deadline - now()` would end too early."""
+        moment = self.get(instance.root.key)
+        if moment is None or moment.worked_since:
             return self._state.now
-        return self.find_timer_start(owner)
+        return self.find_timer_start(instance)
 
     def note_wait(self, wait: Wait) -> None:
         """Remember a new timer or subscription that begins in the past, because `end` may count it as late work."""
@@ -108,7 +103,9 @@ class Moments(dict[int, Moment]):
             return
         delay = 0
         if isinstance(wait, Timer):
-            delay = self._state.now - self.find_start_of(wait.element, wait.owner)
+            if is_relative(wait):
+                delay = self._state.now - self.find_timer_start(wait.owner)
+            delay = self.computed_delays.pop(wait.key, delay)
             if self.is_in_outage(moment.time, wait.owner.root.key):
                 self._raise_format()
         self._backdated.append((wait, delay))
@@ -132,7 +129,7 @@ class Moments(dict[int, Moment]):
                     continue
                 is_working = wait.owner.root.key in working
                 if isinstance(wait, Timer):
-                    if not (delay and is_relative(wait) and (is_working or self._would_spin(wait, delay))):
+                    if not (delay and (is_working or self._would_spin(wait, delay))):
                         continue
                     self._emit(TimerRepeated(wait.key, wait.due + delay, wait.repetitions))
                 if is_working:
@@ -140,7 +137,7 @@ class Moments(dict[int, Moment]):
             self._backdated.clear()
             for owner in owners:
                 self._note_delay(owner)
-        self.clock_readers.clear()
+        self.computed_delays.clear()
         self.clear()
 
     def _note_delay(self, owner: ElementInstance) -> None:

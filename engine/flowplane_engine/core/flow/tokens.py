@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
@@ -231,7 +230,7 @@ class Tokens:
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
         if self.moments:
-            context.on_clock_read = partial(self.moments.clock_readers.add, instance.root.key)
+            context.now_ms = self.moments.find_now(instance)
         if (target or instance.element.process).is_camunda7:
             context.host = JuelHost(self.state.open_scopes, instance, self.state.controls.tenant_id)
         return context

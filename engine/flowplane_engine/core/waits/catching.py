@@ -52,7 +52,13 @@ from flowplane_engine.core.waits.delayed import list_missed_signals
 from flowplane_engine.core.waits.retention import Retention
 from flowplane_engine.core.waits.suspending import stop_for_dropped_event
 from flowplane_engine.core.waits.suspension_marks import find_dropped_signal
-from flowplane_engine.core.waits.timers import check_interval, find_repetition, first_schedule, format_of_interval
+from flowplane_engine.core.waits.timers import (
+    check_interval,
+    find_repetition,
+    first_schedule,
+    format_of_interval,
+    plan_late_timer,
+)
 from flowplane_engine.core.waits.turns import Turns
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
@@ -100,31 +106,23 @@ class EventCatcher:
             EvaluationError, CannotContinue: an expression gives nothing to wait for.
         """
         moments = self._tokens.moments
-        if not moments or owner is None:
-            return [wait for element in elements if (wait := self._plan_wait(element, context, None))]
-        elements = list(elements)
-        had_read_clock = owner.root.key in moments.clock_readers
-        waits = [wait for element in elements if (wait := self._plan_wait(element, context, owner))]
-        if not had_read_clock and owner.root.key in moments.clock_readers and moments.is_late(moments.find_time(owner)):
-            # One of these expressions has read the clock, which changes from when computed durations count.
-            return self.plan_waits(elements, context, owner)
-        return waits
+        moment = None
+        timer_start = self._state.now
+        if moments and owner is not None:
+            moment = moments.get(owner.root.key)
+            timer_start = moments.find_timer_start(owner)
+        return [wait for element in elements if (wait := self._plan_wait(element, context, moment, timer_start))]
 
-    def _plan_wait(self, element: Element, context: Context, owner: ElementInstance | None) -> PlannedWait | None:
-        moments = self._tokens.moments
-        moment = None if owner is None else moments.get(owner.root.key)
+    def _plan_wait(
+        self, element: Element, context: Context, moment: Moment | None, timer_start: int
+    ) -> PlannedWait | None:
         opened_at = self._state.now if moment is None else moment.time
         event = element.event
         index = element.index
         assert event is not None
         match event.type:
             case EventType.TIMER:
-                start = self._state.now if owner is None else moments.find_start_of(element, owner)
-                schedule = first_schedule(element, context, start)
-                if schedule is None:
-                    return None
-                check_interval(self._tokens, element, schedule.interval)
-                return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
+                return self._plan_timer(element, context, timer_start)
             case EventType.MESSAGE:
                 name: str = event.name.evaluate(context, "string")
                 correlation_key = as_text(event.correlation_key.evaluate(context, "string", "number"))
@@ -138,6 +136,22 @@ class EventCatcher:
             case EventType.CONDITIONAL:
                 return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
         return None
+
+    def _plan_timer(self, element: Element, context: Context, start: int) -> PlannedWait | None:
+        if start < self._state.now:
+            schedule, delay = plan_late_timer(element, context, start, self._state.now)
+        else:
+            schedule, delay = first_schedule(element, context, start), None
+        if schedule is None:
+            return None
+        check_interval(self._tokens, element, schedule.interval)
+
+        def begin(key: int, owner_key: int) -> TimerStarted:
+            if delay is not None:
+                self._tokens.moments.computed_delays[key] = delay
+            return TimerStarted(key, owner_key, element.index, *schedule)
+
+        return begin
 
     def open_waits(self, owner: ElementInstance, waits: Iterable[PlannedWait]) -> None:
         """Open the planned subscriptions and timers."""

@@ -16,6 +16,7 @@ from flowplane_engine.core.records.events import LoansQueried, LoansSettled, Mes
 from flowplane_engine.core.records.requests import AskLoans, DeliverMessage, Loan, TellLoans
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.loans import merge_loans
+from flowplane_engine.core.waits.backlogs import is_stopped
 from flowplane_engine.core.waits.retention import find_next_round
 
 if TYPE_CHECKING:
@@ -137,7 +138,8 @@ class Lending:
         while arrivals:
             time, key, _ = arrivals[0]
             hold = self._state.holds.get(key)
-            if hold is not None and hold.arrivals and hold.time <= time:
+            # A stopped tree may wait for a person for weeks, and must not hold up the timers of others.
+            if hold is not None and hold.arrivals and hold.time <= time and not is_stopped(self._state, key):
                 return time, self._held_until[topic]
             heappop(arrivals)
         del self._held[topic], self._held_until[topic]

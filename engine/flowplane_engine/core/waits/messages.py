@@ -294,7 +294,12 @@ class MessageBroker:
             message.received_by += (process_id,)
 
     def _correlate(
-        self, message: Message, subscription: MessageSubscription, *, can_wait: bool = True
+        self,
+        message: Message,
+        subscription: MessageSubscription,
+        *,
+        can_wait: bool = True,
+        is_one_of_many: bool = False,
     ) -> list[int] | None:
         """Like `deliver`. None means a failure, after whose rollback the caller's iterators are invalid."""
         process_id = subscription.process_id
@@ -307,7 +312,8 @@ class MessageBroker:
         savepoint = take_savepoint(self._tokens)
         try:
             self._mark_received(message, process_id)
-            if can_wait and not self._turns.admit(subscription, self._make_delivery(message, subscription)):
+            delivery = self._make_delivery(message, subscription)
+            if can_wait and not self._turns.admit(subscription, delivery, is_one_of_many=is_one_of_many):
                 return [subscription.owner.process_instance.key]
             return self.receive(subscription, message.variables, message.key)
         except Exception as error:
@@ -379,10 +385,12 @@ class MessageBroker:
                     self._tokens.moments[key] = Moment(time, message.key)
 
     def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
-        for message in self._buffered_for(subscription, portion, after):
+        messages = self._buffered_for(subscription, portion, after)
+        has_many = isinstance(messages, list) and len(messages) > 1
+        for message in messages:
             if self._is_served(subscription, message.key):
                 break
-            receivers = self._correlate(message, subscription)
+            receivers = self._correlate(message, subscription, is_one_of_many=has_many)
             if receivers is None or (receivers and subscription.is_once):
                 break
         self._turns.wake(subscription.key)

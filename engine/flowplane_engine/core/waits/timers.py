@@ -60,6 +60,31 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule | N
         raise CannotContinue(IncidentReason.EVALUATION, reason) from None
 
 
+def plan_late_timer(element: Element, context: Context, start: int, now: int) -> tuple[Schedule | None, int | None]:
+    """Evaluate a timer as of a past start. Raises `CannotContinue`.
+
+    For a computed date or duration, also return how much later it would be due if it began now. Its kind does not tell:
+    the date `now() + duration("P1D")` moves with its start, and the duration `deadline - now()` does not.
+    """
+    assert element.event is not None
+    schedule = _evaluate_at(element, context, start)
+    if schedule is None or element.event.timer.is_constant or element.event.timer_kind is TimerKind.CYCLE:
+        return schedule, None
+    present = _evaluate_at(element, context, now)
+    if present is None or present.due <= max(schedule.due, now):
+        return schedule, 0
+    return schedule, present.due - schedule.due
+
+
+def _evaluate_at(element: Element, context: Context, time: int) -> Schedule | None:
+    original = context.now_ms
+    context.now_ms = time
+    try:
+        return first_schedule(element, context, time)
+    finally:
+        context.now_ms = original
+
+
 def _read_cycle(element: Element, text: str, now: int) -> Schedule | None:
     if element.camunda7 is None:
         return read_cycle(text, now)

@@ -26,6 +26,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.holds import BUFFERED_RANK, LIVE_RANK, TIMER_RANK, Turn, find_turn
 from flowplane_engine.core.tables.instances import MessageSubscription, PostponedStep, SignalSubscription, Timer
+from flowplane_engine.core.waits.backlogs import is_stopped
 from flowplane_engine.core.waits.delayed import list_available
 from flowplane_engine.core.waits.delayed_steps import DelayedSteps
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
@@ -48,6 +49,7 @@ from flowplane_engine.core.waits.rivals import (
     shares_key,
 )
 from flowplane_engine.core.waits.unheard import RETRY, Unheard
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -116,8 +118,8 @@ class Turns:
         if root.key in state.processes or not (is_behind or find_race_facts(root.element.process).has_races):
             return True
         turn = self._find_timer_turn(timer)
-        may_wait = state.outboxes or state.holds or is_behind or self._tokens.moments.is_in_outage(timer.due, root.key)
-        if may_wait and self._hold_timer(timer, turn):
+        may_wait = state.outboxes or state.holds or state.backlogs or is_behind
+        if (may_wait or self._tokens.moments.is_in_outage(timer.due, root.key)) and self._hold_timer(timer, turn):
             return False
         backdates_timers = turn[0] > state.untimed_changes.find_last(root.key) and not self._is_released(timer)
         moment = Moment(turn[0], is_of_timer=True, backdates_timers=backdates_timers)
@@ -293,8 +295,13 @@ class Turns:
 
     # Messages and signals ---------------------------------------------------------------------------------------------
 
-    def admit(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> bool:
-        """Return whether a subscription gets a message or signal now. It is held otherwise."""
+    def admit(
+        self, receiver: Receiver, content: DeliverMessage | DeliverSignal, *, is_one_of_many: bool = False
+    ) -> bool:
+        """Return whether a subscription gets a message or signal now. It is held otherwise.
+
+        Messages that come together are all held, so that the steps of each run before the next sets its variables.
+        """
         arrival = self._make_arrival(receiver, content)
         if self._state.suspended and receiver.owner.root.suspension:
             keep_arrival(self._tokens, receiver, arrival)
@@ -303,7 +310,7 @@ class Turns:
         moment = moments.get(receiver.owner.root.key)
         # The steps of one tree run at one time.
         is_busy = moment is not None and moment.time != arrival.time and moments.is_late(moment.time)
-        if (is_busy or receiver.key in self._state.holds) and self._can_hold():
+        if (is_one_of_many or is_busy or receiver.key in self._state.holds) and self._can_hold():
             self.hold(receiver, content)
             return False
         if self.is_early(receiver, arrival):
@@ -346,12 +353,27 @@ class Turns:
     def is_early(self, receiver: Receiver, arrival: Arrival) -> bool:
         """Return whether an arrival must wait. If so, its subscription is woken when that may have changed."""
         content = arrival.content
+        may_overwrite = not receiver.is_once and content.variables != NO_VARIABLES
+        if may_overwrite and self._block(receiver, self._find_stop(receiver)):
+            return True
         # Only the partition that has chosen a message for this very subscription has made sure that it is the oldest.
         is_oldest = isinstance(content, DeliverMessage) and content.subscription_key == receiver.key
         if isinstance(content, DeliverMessage) and self._is_surely_first(content, arrival.time):
             return False
         turn = find_turn(arrival)
         return self._block(receiver, self._list_blockers(receiver, turn, is_own_rival=not is_oldest))
+
+    def _find_stop(self, receiver: Receiver) -> list[int]:
+        """Return what to wait for while a stop postpones the steps that need the last event's variables."""
+        state = self._state
+        root_key = receiver.owner.root.key
+        if root_key in state.stopped:
+            # `retry` checks all holds when a stop has ended.
+            return [root_key]
+        continued_at = state.untimed_changes.find_last(root_key)
+        if continued_at and state.due.has_before(continued_at + self._tokens.budgets.memory_limits.pause_ms + 1):
+            return [RETRY]
+        return []
 
     def _is_surely_first(self, delivery: DeliverMessage, time: int) -> bool:
         """Spare the usual message of this partition the search for its rivals."""
@@ -500,6 +522,8 @@ class Turns:
             return None
         if self.ready or self.woken:
             return self._state.now
+        if self._state.stopped and all(is_stopped(self._state, key) for key in self._state.holds):
+            return None
         return max(self._retry_at, self._state.now)
 
     def retry(self) -> None:

@@ -26,18 +26,7 @@ class Context:
         pattern_seconds: How long regular expressions may take, all together.
     """
 
-    __slots__ = (
-        "depth",
-        "host",
-        "notes",
-        "now_ms",
-        "on_clock_read",
-        "pattern_seconds",
-        "platform",
-        "size",
-        "steps",
-        "variables",
-    )
+    __slots__ = ("depth", "host", "notes", "now_ms", "pattern_seconds", "platform", "size", "steps", "variables")
 
     outer = None
 
@@ -62,13 +51,6 @@ class Context:
         self.notes: list[str] = []
         # The `Host` of JUEL, through which its expressions reach the running instance.
         self.host: Any = None
-        self.on_clock_read: Callable[[], None] | None = None
-
-    def read_clock(self) -> int:
-        """Return `now_ms` to an expression."""
-        if self.on_clock_read is not None:
-            self.on_clock_read()
-        return self.now_ms
 
     @property
     def context(self) -> Context:

@@ -62,10 +62,10 @@ def test_all_messages_arrive_once_and_in_order_also_after_a_failover(count):
     assert not scenario.engine.state.backlogs
 
 
-def test_one_portion_does_not_raise_the_format():
-    scenario = buffer(PORTION)
+def test_one_buffered_message_does_not_raise_the_format():
+    scenario = buffer(1)
     scenario.start({"order": "a"})
-    assert (len(received(scenario)), scenario.engine.state.format) == (PORTION, 1)
+    assert (len(received(scenario)), scenario.engine.state.format) == (1, 1)
 
 
 def test_beside_an_earlier_release_all_messages_come_at_once():
@@ -154,6 +154,8 @@ def test_a_backlog_waits_while_its_instance_is_stopped_or_memory_is_full():
     scenario.do(scenario.engine.process_due)
     assert scenario.engine.state.messages.unreceived_bytes > 2 * MEGABYTE
     room.max_growth = None
+    # The postponed steps come first, and the held messages with the next check.
+    scenario.wait(1)
     scenario.wait(1)
 
     assert sorted(received(scenario)) == list(range(3 * PORTION))

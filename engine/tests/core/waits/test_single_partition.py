@@ -115,6 +115,36 @@ def test_a_duration_that_is_computed_from_the_present_ends_at_its_time(steps, se
     assert ("until" in cluster.path) == has_fired
 
 
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (b.catch("until", b.timer('=date and time(began) + duration("PT15S") - now()')),),
+        (b.catch("until", b.timer(date='=now() + duration("PT5S")')),),
+        (b.script_task("stamp", "=now()", "paused_at"), b.catch("until", b.timer('=duration("PT5S")'))),
+        (b.exclusive("check"), b.when('=now() < date and time(began) + duration("PT15S")'), b.task("in-time")),
+    ],
+    ids=["a duration", "a date", "another variable", "a condition"],
+)
+def test_steps_that_read_the_clock_stay_within_their_deadline(steps):
+    limited = b.subprocess("all", b.start("begin"), PAUSE, *steps)
+    cluster = begin(model(b.script_task("note", "=now()", "began"), *limit(limited)))
+    stand_still(cluster)
+
+    cluster.run()
+
+    assert cluster.path[-2:] == ["all", "process"]
+
+
+@pytest.mark.parametrize(("seconds", "has_fired"), [(94, False), (95, True)])
+def test_a_date_that_is_computed_from_the_present_gives_a_late_job_its_whole_time(seconds, has_fired):
+    cluster = begin(model(PAUSE, WORK, [b.boundary("until", "work", b.timer(date='=now() + duration("PT95S")'))]))
+    stand_still(cluster)
+
+    cluster.run(seconds)
+
+    assert ("until" in cluster.path) == has_fired
+
+
 def test_a_changed_limit_does_not_end_catching_up():
     cluster = begin(TWO_TIMERS)
     cluster.publish("A", KEY, ttl=60)

@@ -37,13 +37,13 @@ def _parse(value: Any) -> Any:
 @builtin("now()", takes_context=True)
 def now(context: Context) -> DateTime:
     """Return the time of the context, in UTC."""
-    return at_ms(context.read_clock())
+    return at_ms(context.now_ms)
 
 
 @builtin("today()", takes_context=True)
 def today(context: Context) -> Date:
     """Return the date of the context, in UTC."""
-    return Date(at_ms(context.read_clock()).day)
+    return Date(at_ms(context.now_ms).day)
 
 
 @builtin("date(from: string|date|date and time)")

@@ -38,7 +38,7 @@ def _with_time(run: Run, moment: datetime, hour: int, minute: int, second: int, 
 
 def _read_instant(run: Run, value: Any) -> int:
     if value is None:
-        return run.context.read_clock()
+        return run.context.now_ms
     return to_millis(value) if isinstance(value, datetime) else to_whole(value)
 
 
@@ -50,8 +50,8 @@ def _format(run: Run, moment: datetime, pattern: str) -> str:
 define(
     FUNCTIONS,
     {
-        "now()": lambda run, _: Date(from_millis(run.context.read_clock())),
-        "dateTime()": lambda run, _: from_millis(run.context.read_clock()),
+        "now()": lambda run, _: Date(from_millis(run.context.now_ms)),
+        "dateTime()": lambda run, _: from_millis(run.context.now_ms),
     },
 )
 define(
