@@ -260,6 +260,7 @@ class Engine:
         if now < self.state.now:
             self._tokens.emit(ClockSetBack(self.state.now - now))
             self._tokens.chains.forget_before(None)
+            self.state.now = now
             self._restart_ordering()
         self.state.now = now
 
@@ -357,6 +358,7 @@ class Engine:
             case requests.MarkFull():
                 take_room_report(self._tokens, request)
             case requests.EraseCopies():
+                self._catcher.turns.drop_messages(set(request.message_keys))
                 kept_messages.delete_copies(self._tokens, set(request.message_keys))
             case requests.MarkKey():
                 add_marks(self._tokens, [(request.slot, request.time)])
@@ -979,7 +981,8 @@ class Engine:
         self._execution.run()
 
     def erase_kept_messages(self, message_keys: list[int]) -> None:
-        """Delete all copies of some messages in suspended trees, also on the other partitions."""
+        """Delete all copies of some messages in suspended or stopped trees, also on the other partitions."""
+        self._catcher.turns.drop_messages(set(message_keys))
         kept_messages.erase_copies(self._tokens, message_keys)
         self._execution.run()
 

@@ -122,6 +122,7 @@ class Execution:
         stopped = tokens.budgets.just_stopped
         suspended = self._state.suspended
         watched_bytes = budgets.begin_run(is_due=is_due)
+        unfinished = self._messages.backlogs.unfinished
         portion = None
         checks = 0
         first_event = len(tokens.events)
@@ -152,18 +153,24 @@ class Execution:
             if tokens.ended_waits:
                 self._arrivals.follow_ended_waits()
                 continue
-            if not tokens.new_subscriptions and not tokens.released_keys:
-                if tokens.moments:
-                    tokens.moments.end(tokens.events[first_event:])
-                    first_event = len(tokens.events)
+            is_settled = not tokens.new_subscriptions and not tokens.released_keys
+            if is_settled and tokens.moments:
+                tokens.moments.end(tokens.events[first_event:])
+                first_event = len(tokens.events)
+            if unfinished:
+                portion = portion or Portion()
+                if self._has_half_left(done, last_byte, last_effort) and self._messages.continue_portion(portion):
+                    continue
+            if is_settled:
                 if self._state.holds:
-                    # If an event's steps were postponed, the next event could replace its variables.
-                    has_room = done < MAX_STEPS // 2 and self._has_half_left(last_byte, last_effort)
+                    has_room = self._has_half_left(done, last_byte, last_effort)
                     if self._turns.woken and checks < CHECKS_AT_ONCE and has_room:
                         checks += 1
                         self._arrivals.continue_woken()
                         continue
                     self._turns.end_command()
+                if unfinished:
+                    unfinished.clear()
                 self._bytes_of_earlier_commands = tokens.written_bytes
                 if tokens.chains.current is not None:
                     # Costly steps count as much as the cheap ones that would have taken their place.
@@ -173,9 +180,10 @@ class Execution:
             portion = portion or Portion()
             self._messages.correlate_buffered_messages(portion)
 
-    def _has_half_left(self, last_byte: int, last_effort: float) -> bool:
+    def _has_half_left(self, done: int, last_byte: int, last_effort: float) -> bool:
+        """If an event's steps were postponed, the next event could replace its variables."""
         has_bytes = self._tokens.written_bytes < last_byte - MAX_WRITTEN_BYTES // 2
-        return has_bytes and self._effort < last_effort - MAX_EFFORT / 2
+        return has_bytes and done < MAX_STEPS // 2 and self._effort < last_effort - MAX_EFFORT / 2
 
     def _check_conditions(self, steps_left: int, last_effort: float) -> int:
         """Check the conditions whose variables have changed, and return how many there were."""
@@ -198,7 +206,7 @@ class Execution:
     def _do(self, instance: ElementInstance, step: Step) -> None:
         savepoint = take_savepoint(self._tokens)
         try:
-            if self._state.holds and step is _FINISH and not self._turns.admit_end(instance):
+            if step is _FINISH and (self._state.holds or self._state.backlogs) and not self._turns.admit_end(instance):
                 return
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return

@@ -19,7 +19,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import Timer
-from flowplane_engine.languages.bpmn.graph import Element, TimerKind
+from flowplane_engine.languages.bpmn.graph import Behavior, Element, TimerKind
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -92,7 +92,8 @@ class Moments(dict[int, Moment]):
     def find_now(self, instance: ElementInstance) -> int:
         """Return the value of `now()`. It must fit the start of timers, or `deadline - now()` would end too early."""
         moment = self.get(instance.root.key)
-        if moment is None or moment.worked_since:
+        # A job begins in the present, however late that is. So do its inputs and a user task's dates.
+        if moment is None or moment.worked_since or instance.element.behavior is Behavior.JOB:
             return self._state.now
         return self.find_timer_start(instance)
 
@@ -129,9 +130,12 @@ class Moments(dict[int, Moment]):
                     continue
                 is_working = wait.owner.root.key in working
                 if isinstance(wait, Timer):
-                    if not (delay and (is_working or self._would_spin(wait, delay))):
+                    if self._would_spin(wait):
+                        self._emit(TimerRepeated(wait.key, max(wait.due + delay, state.now), wait.repetitions))
+                    elif delay and is_working:
+                        self._emit(TimerRepeated(wait.key, wait.due + delay, wait.repetitions))
+                    else:
                         continue
-                    self._emit(TimerRepeated(wait.key, wait.due + delay, wait.repetitions))
                 if is_working:
                     owners.append(wait.owner)
             self._backdated.clear()
@@ -168,10 +172,11 @@ class Moments(dict[int, Moment]):
         for key in [key for key in self if key > last_key]:
             del self[key]
 
-    def _would_spin(self, timer: Timer, delay: int) -> bool:
+    def _would_spin(self, timer: Timer) -> bool:
         moment = self.get(timer.owner.root.key)
         if moment is None or not moment.is_of_timer:
             return False
+        delay = self._state.now - self.find_timer_start(timer.owner)
         return 0 < _MAX_MISSED_ROUNDS * (timer.due - moment.time) < delay and _is_in_loop(timer.owner)
 
     def end_branch(self, instance: ElementInstance) -> None:

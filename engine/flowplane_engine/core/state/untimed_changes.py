@@ -42,6 +42,10 @@ class UntimedChanges:
             self._by_tree = {key: time for key, time in self._by_tree.items() if key in in_memory}
             self._max_trees = max(_FEW_TREES, 2 * len(self._by_tree))
 
+    def includes(self, root_key: int) -> bool:
+        """Return whether a tree has had a change of its own."""
+        return root_key in self._by_tree
+
     def find_last(self, root_key: int) -> int:
         """Return the time of a tree's last change. The key 0 gives that of all trees."""
         return max(self.for_all, self._by_tree.get(root_key, 0))

@@ -2,12 +2,15 @@
 
 Delivering all at once could fill the node's memory, and keep it unresponsive for so long that it loses its partitions.
 The messages that do not fit into a portion are the subscription's backlog, which `core.commands.due_items` continues.
+
+Each message writes the same variables, so its steps must run before the next one comes. A subscription of this
+partition therefore takes its portion one by one. Another partition does that with its requests anyway.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from itertools import chain, islice
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
@@ -56,6 +59,8 @@ class Backlogs:
         # By partition: the number of the request that carries the end of its last portion.
         self._sent: dict[int, int] = {}
         self.expiries = BacklogExpiries(tokens)
+        # The subscriptions of this partition whose portions the present run of steps should continue.
+        self.unfinished: dict[int, None] = {}
 
     def take_portion(
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int = 0
@@ -74,7 +79,9 @@ class Backlogs:
                 since = find_beginning(self._state, subscription)
                 tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after, since))
                 receiver = partition_of_key(key)
-                if outbox := self._state.outboxes.get(receiver):
+                if receiver == self._state.partition:
+                    self.unfinished[key] = None
+                elif outbox := self._state.outboxes.get(receiver):
                     self._sent[receiver] = outbox.sent + len(messages)
                     tokens.on_rollback(self._sent.pop, receiver, 0)
                 return messages
@@ -87,12 +94,22 @@ class Backlogs:
         self, messages: list[Message], subscription: MessageSubscription | Subscribe, portion: Portion, after: int
     ) -> bool:
         """Add the buffered messages that fit into the portion, and return whether all did."""
-        count = MESSAGES_AT_ONCE - portion.count + 1
-        for message in list_available(self._tokens, subscription, after, count):
-            if not portion.take(message):
+        takes_one = isinstance(subscription, MessageSubscription) and self._tokens.can_use_format(CONTROLS_FORMAT)
+        room = 1 if takes_one else MESSAGES_AT_ONCE - portion.count
+        for message in list_available(self._tokens, subscription, after, room + 1):
+            if (takes_one and messages) or not portion.take(message):
                 return False
             messages.append(message)
         return True
+
+    def take_unfinished(self) -> int | None:
+        """Return the key of an `unfinished` subscription that can take its next message, and forget it."""
+        state = self._state
+        for key in self.unfinished:
+            if key in state.backlogs and key not in state.holds and self.is_moving(key):
+                del self.unfinished[key]
+                return key
+        return None
 
     def postpone(self, key: int, message: Message) -> None:
         """Have a subscription get this message and the later ones when it has room again."""
@@ -126,18 +143,16 @@ class Backlogs:
             return True
         return any(is_stopped(state, key) for state in self._tokens.list_cell_states())
 
-    def queues(self, message: Message, process_id: str) -> bool:
-        """Return whether a message must queue behind a process's backlog. The subscriptions must be loaded."""
-        state = self._state
-        topic = (message.name, message.correlation_key)
-        local = state.message_subscriptions.by_process(topic)
-        remote = state.remote_subscriptions.by_process(topic)
-        keys = list(islice(chain(local.get(process_id, ()), remote.get(process_id, ())), 2))
-        if len(keys) != 1:
-            # If several instances share the messages, there is no order to keep.
-            return False
-        backlog = state.backlogs.get(keys[0])
-        return backlog is not None and _includes(backlog, message)
+    def enqueue(self, message: Message, key: int) -> bool:
+        """Leave a message to a subscription's backlog if it has one or is stopped, and return whether it was left."""
+        tokens = self._tokens
+        if key not in self._state.backlogs:
+            is_unexpired = message.key in self._state.messages and message.expires_at >= self._state.now
+            if not (is_unexpired and self._is_held(key) and tokens.can_use_format(CONTROLS_FORMAT)):
+                return False
+            require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
+            self.postpone(key, message)
+        return _includes(self._state.backlogs[key], message)
 
     def has_only_standing(self, topic: Topic) -> bool:
         """Return whether a topic has subscriptions, and all of them have a backlog that stands still."""

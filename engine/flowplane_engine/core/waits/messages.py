@@ -41,6 +41,7 @@ from flowplane_engine.core.waits.delayed import find_cause, list_available, may_
 from flowplane_engine.core.waits.kept_arrivals import check_direct_message, has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
+from flowplane_engine.core.waits.stops import may_overwrite
 from flowplane_engine.core.waits.suspending import list_waits, stop_for_dropped_event
 
 if TYPE_CHECKING:
@@ -143,10 +144,10 @@ class MessageBroker:
         topic = (name, correlation_key)
         state.pages.load_subscribers(topic)
         local = state.message_subscriptions.by_process(topic)
-        if state.suspended:
+        if state.suspended or state.stopped:
             # The caller needs the outcome now, so the message cannot be kept.
             for subscriptions in local.values():
-                check_not_suspended(next(iter(subscriptions.values())).owner)
+                self._check_direct(next(iter(subscriptions.values())), variables)
         waiting = set(local)
         remote = {
             process_id: list(islice(keys, MAX_REMOTE_CANDIDATES))
@@ -180,10 +181,20 @@ class MessageBroker:
         subscription = self._state.find_wait(subscription_key)
         if not isinstance(subscription, MessageSubscription):
             return []
-        check_not_suspended(subscription.owner)
+        self._check_direct(subscription, variables)
         if not self._catcher.check_room(subscription, variables) or self._turns.has_missed_deadline(subscription):
             return []
         return self.receive(subscription, variables, message_key)
+
+    def _check_direct(self, subscription: MessageSubscription, variables: bytes) -> None:
+        """Raise `CommandRejected` if a subscription cannot handle a message now."""
+        check_not_suspended(subscription.owner)
+        if subscription.owner.root.key in self._state.stopped and may_overwrite(subscription, variables):
+            raise CommandRejected(
+                RejectionCode.INVALID_STATE,
+                f"The instance of {subscription.process_id!r} that waits for this message is stopped at a limit. "
+                "Resolve its incident first, or publish the message, which then waits.",
+            )
 
     def keep_direct(self, subscription: MessageSubscription, variables: bytes) -> bool:
         """Keep a message for one suspended instance, and return whether it fits. Raises `CommandRejected`."""
@@ -255,8 +266,8 @@ class MessageBroker:
         instance_keys: list[int] = []
         state = self._state
         topic = (message.name, message.correlation_key)
-        if state.backlogs and can_wait:
-            processes = {process_id for process_id in processes if not self.backlogs.queues(message, process_id)}
+        if can_wait and (state.backlogs or state.stopped or topic in state.remote_subscriptions):
+            processes = processes - self._enqueue(message, processes)
         for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
             if process_id not in processes:
                 continue
@@ -274,6 +285,19 @@ class MessageBroker:
             if process_id in processes and message.key > state.starts_after[process_id][message.name]:
                 started_keys += self._start_instance(message, start)
         return started_keys + instance_keys
+
+    def _enqueue(self, message: Message, processes: set[str]) -> set[str]:
+        """Offer a message to the backlogs of its receivers, and return the processes for which it queues."""
+        topic = (message.name, message.correlation_key)
+        receivers: dict[str, MessageSubscription | Subscribe] = {}
+        for subscriptions in (self._state.remote_subscriptions, self._state.message_subscriptions):
+            for process_id, queue in subscriptions.by_process(topic).items():
+                receivers[process_id] = queue[next(iter(queue))]
+        queued = set()
+        for process_id, receiver in receivers.items():
+            if process_id in processes and not receiver.is_once and self.backlogs.enqueue(message, receiver.key):
+                queued.add(process_id)
+        return queued
 
     def _has_missed(self, subscription: MessageSubscription | Subscribe, expires_at: int) -> bool:
         """Return whether a subscription began clearly after the expiry of a message that another one has left."""
@@ -294,12 +318,7 @@ class MessageBroker:
             message.received_by += (process_id,)
 
     def _correlate(
-        self,
-        message: Message,
-        subscription: MessageSubscription,
-        *,
-        can_wait: bool = True,
-        is_one_of_many: bool = False,
+        self, message: Message, subscription: MessageSubscription, *, can_wait: bool = True
     ) -> list[int] | None:
         """Like `deliver`. None means a failure, after whose rollback the caller's iterators are invalid."""
         process_id = subscription.process_id
@@ -312,8 +331,7 @@ class MessageBroker:
         savepoint = take_savepoint(self._tokens)
         try:
             self._mark_received(message, process_id)
-            delivery = self._make_delivery(message, subscription)
-            if can_wait and not self._turns.admit(subscription, delivery, is_one_of_many=is_one_of_many):
+            if can_wait and not self._turns.admit(subscription, self._make_delivery(message, subscription)):
                 return [subscription.owner.process_instance.key]
             return self.receive(subscription, message.variables, message.key)
         except Exception as error:
@@ -385,12 +403,10 @@ class MessageBroker:
                     self._tokens.moments[key] = Moment(time, message.key)
 
     def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
-        messages = self._buffered_for(subscription, portion, after)
-        has_many = isinstance(messages, list) and len(messages) > 1
-        for message in messages:
+        for message in self._buffered_for(subscription, portion, after):
             if self._is_served(subscription, message.key):
                 break
-            receivers = self._correlate(message, subscription, is_one_of_many=has_many)
+            receivers = self._correlate(message, subscription)
             if receivers is None or (receivers and subscription.is_once):
                 break
         self._turns.wake(subscription.key)
@@ -406,10 +422,21 @@ class MessageBroker:
             return
         if remote := state.remote_subscriptions.get(topic, {}).get(key):
             self._send_buffered(remote, backlog.after)
-        elif isinstance(local := state.find_wait(key), MessageSubscription):
-            self._correlate_buffered(local, Portion(), backlog.after)
+        elif isinstance(state.find_wait(key), MessageSubscription):
+            self.backlogs.unfinished[key] = None
         else:
             self.backlogs.end(key)
+
+    def continue_portion(self, portion: Portion) -> bool:
+        """Give a subscription of this partition the next message of its portion. Return whether one could go on."""
+        key = None if portion.is_full else self.backlogs.take_unfinished()
+        if key is None:
+            return False
+        if isinstance(subscription := self._state.waits.get(key), MessageSubscription):
+            self._correlate_buffered(subscription, portion, self._state.backlogs[key].after)
+        else:
+            self.backlogs.end(key)
+        return True
 
     def _find_next_start(self, process_id: str, topic: Topic, at: int) -> Message | None:
         """Return the oldest message that was published while the process had a start event for it."""

@@ -48,8 +48,8 @@ from flowplane_engine.core.waits.rivals import (
     list_rivals_of_end,
     shares_key,
 )
+from flowplane_engine.core.waits.stops import Stops, may_overwrite
 from flowplane_engine.core.waits.unheard import RETRY, Unheard
-from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -85,6 +85,7 @@ class Turns:
         self.ready: OrderedDict[int, None] = OrderedDict.fromkeys(self._state.holds)
         self._blocked: defaultdict[int, dict[int, None]] = defaultdict(dict)
         self._retry_at = 0
+        self._stops = Stops(self._tokens)
         self._extensions = Extensions(self._state)
         # A heap of the times at which extensions end, with their timers' keys.
         self._extended: list[tuple[int, int]] = []
@@ -224,7 +225,7 @@ class Turns:
     def may_be_behind(self) -> bool:
         """Return whether a job's result could overtake a timer, because that is held or not looked at yet."""
         state = self._state
-        if state.holds:
+        if state.holds or state.backlogs:
             return True
         if state.format < OUTAGES_FORMAT or not state.outboxes:
             return False
@@ -233,6 +234,8 @@ class Turns:
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and held events that must come before an instance's end."""
         root = instance.root
+        if not self._tokens.can_use_format(OUTAGES_FORMAT):
+            return []
         if not (root.resumed_at or find_race_facts(root.element.process).has_races) or instance.is_cancelled:
             return []
         moments = self._tokens.moments
@@ -257,6 +260,7 @@ class Turns:
 
     def hold_end(self, instance: ElementInstance, results: bytes | None = None) -> None:
         """Hold an instance's last step, with the results of its job if these must wait too."""
+        require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
         self.woken[self.steps.hold_end(instance, results)] = None
 
     def admit_step(self, step: PostponedStep) -> bool:
@@ -278,11 +282,19 @@ class Turns:
         return False
 
     def _find_time(self, rival: Rival) -> int:
-        """Return the time of a timer, or of the event that a subscription holds, or 0."""
+        """Return the time of a timer, or of the next event that a subscription holds or is owed, or 0."""
         if isinstance(rival, Timer):
             return find_timer_time(self._state, rival)
-        hold = self._state.holds.get(rival.key)
-        return 0 if hold is None else hold.time
+        if (hold := self._state.holds.get(rival.key)) is not None:
+            return hold.time
+        backlog = self._state.backlogs.get(rival.key)
+        # With full memory, the backlog stands still until instances have ended.
+        if backlog is None or self._tokens.budgets.memory_limits.max_growth is not None:
+            return 0
+        assert isinstance(rival, MessageSubscription)
+        message = next(list_available(self._tokens, rival, backlog.after, 1), None)
+        # It comes before a result in the same millisecond, which a test's clock may never leave.
+        return 0 if message is None else max(message.published_at - 1, 1)
 
     def _find_earlier_step(self, wait: Rival, time: int) -> list[int]:
         for step in self.steps.list_waiting(wait.owner.root.key):
@@ -295,13 +307,10 @@ class Turns:
 
     # Messages and signals ---------------------------------------------------------------------------------------------
 
-    def admit(
-        self, receiver: Receiver, content: DeliverMessage | DeliverSignal, *, is_one_of_many: bool = False
-    ) -> bool:
-        """Return whether a subscription gets a message or signal now. It is held otherwise.
-
-        Messages that come together are all held, so that the steps of each run before the next sets its variables.
-        """
+    def admit(self, receiver: Receiver, content: DeliverMessage | DeliverSignal) -> bool:
+        """Return whether a subscription gets a message or signal now. It is held otherwise."""
+        if self._state.stopped and isinstance(content, DeliverSignal) and self._stops.refuse_signal(receiver):
+            return False
         arrival = self._make_arrival(receiver, content)
         if self._state.suspended and receiver.owner.root.suspension:
             keep_arrival(self._tokens, receiver, arrival)
@@ -310,7 +319,7 @@ class Turns:
         moment = moments.get(receiver.owner.root.key)
         # The steps of one tree run at one time.
         is_busy = moment is not None and moment.time != arrival.time and moments.is_late(moment.time)
-        if (is_one_of_many or is_busy or receiver.key in self._state.holds) and self._can_hold():
+        if (is_busy or receiver.key in self._state.holds) and self._can_hold():
             self.hold(receiver, content)
             return False
         if self.is_early(receiver, arrival):
@@ -353,8 +362,7 @@ class Turns:
     def is_early(self, receiver: Receiver, arrival: Arrival) -> bool:
         """Return whether an arrival must wait. If so, its subscription is woken when that may have changed."""
         content = arrival.content
-        may_overwrite = not receiver.is_once and content.variables != NO_VARIABLES
-        if may_overwrite and self._block(receiver, self._find_stop(receiver)):
+        if may_overwrite(receiver, content.variables) and self._block(receiver, self._stops.list_blockers(receiver)):
             return True
         # Only the partition that has chosen a message for this very subscription has made sure that it is the oldest.
         is_oldest = isinstance(content, DeliverMessage) and content.subscription_key == receiver.key
@@ -362,18 +370,6 @@ class Turns:
             return False
         turn = find_turn(arrival)
         return self._block(receiver, self._list_blockers(receiver, turn, is_own_rival=not is_oldest))
-
-    def _find_stop(self, receiver: Receiver) -> list[int]:
-        """Return what to wait for while a stop postpones the steps that need the last event's variables."""
-        state = self._state
-        root_key = receiver.owner.root.key
-        if root_key in state.stopped:
-            # `retry` checks all holds when a stop has ended.
-            return [root_key]
-        continued_at = state.untimed_changes.find_last(root_key)
-        if continued_at and state.due.has_before(continued_at + self._tokens.budgets.memory_limits.pause_ms + 1):
-            return [RETRY]
-        return []
 
     def _is_surely_first(self, delivery: DeliverMessage, time: int) -> bool:
         """Spare the usual message of this partition the search for its rivals."""

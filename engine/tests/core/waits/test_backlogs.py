@@ -17,6 +17,8 @@ from tests.core.scenario import Scenario
 from tests.languages.bpmn import build as b
 
 PORTION = 4
+# By the partition of the instance that `stop_with_backlog` stops. Three messages stop it, but a portion is sent whole.
+DELIVERED = {1: PORTION, 2: 3}
 MODEL = b.process(
     b.start(),
     b.service_task("check"),
@@ -78,7 +80,7 @@ def test_beside_an_earlier_release_all_messages_come_at_once():
     assert scenario.engine.state.format < CONTROLS_FORMAT
 
 
-@pytest.mark.parametrize(("count", "size", "portion"), [(200, 0, PORTION), (7, 3 * MEGABYTE, 2)])
+@pytest.mark.parametrize(("count", "size", "portion"), [(200, 0, PORTION), (7, 3 * MEGABYTE, 1)])
 def test_only_few_messages_are_loaded_from_the_disk(tmp_path, count, size, portion):
     scenario = buffer(count, text="x" * size, checks_each_command=False)
     with Stores(tmp_path) as stores:
@@ -265,6 +267,17 @@ def test_a_new_message_waits_behind_the_backlog_of_a_stopped_instance(partition,
     assert list_incidents(cluster, partition) == []
 
 
+def test_an_erasure_reaches_the_message_that_a_stopped_instance_holds_on_another_partition():
+    cluster, _ = stop_with_backlog(1)
+    wait_for_hours(cluster)
+    (hold,) = cluster.leaders[1].state.holds.values()
+
+    cluster.do(2, "erase_kept_messages", [hold.arrivals[0].content.message_key])
+    cluster.settle()
+
+    assert let_continue(cluster, 1) == [0, 1, 2, 4, 5, 6, 7]
+
+
 def test_a_new_leader_spares_an_expired_backlog_too():
     cluster, _ = stop_with_backlog(2)
     wait_for_hours(cluster)
@@ -294,7 +307,7 @@ def test_an_expired_backlog_causes_no_work_while_it_stands_still(partition):
 
     wait_for_hours(cluster)
 
-    assert len(cluster.leaders[2].state.messages) == PORTION
+    assert len(cluster.leaders[2].state.messages) == 2 * PORTION - DELIVERED[partition]
     assert cluster.leaders[2].next_due() is None
 
 
@@ -331,7 +344,7 @@ def test_the_spared_messages_outlast_the_incident_for_the_others(partition, monk
     cluster.do(partition, "resolve_incident", expiry.key)
     wait_for_hours(cluster)
 
-    assert let_continue(cluster, partition) == list(range(PORTION + 2))
+    assert let_continue(cluster, partition) == list(range(DELIVERED[partition] + 2))
 
 
 @pytest.mark.parametrize("partition", [1, 2])
@@ -395,9 +408,9 @@ def test_an_instance_takes_messages_again_after_the_incident_of_an_expiry(partit
 
     cluster.do(partition, "resolve_incident", expiry.key)
     cluster.settle()
-    cluster.publish("paid", key, {"number": PORTION}, ttl=60)
+    cluster.publish("paid", key, {"number": "new"}, ttl=60)
 
-    assert let_continue(cluster, partition) == list(range(PORTION + 1))
+    assert let_continue(cluster, partition) == [*range(DELIVERED[partition]), "new"]
     assert list_incidents(cluster, partition) == []
 
 

@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Incident
 from flowplane_engine.core.waits import backlogs
 from tests.core.waits.races import GO, HOME, KEY, A, Outages, limit, model
@@ -82,3 +83,107 @@ def test_a_stopped_instance_handles_each_signal_with_its_own_variables():
     resolve_each_stop(cluster, 1)
 
     assert list_handled(cluster, 1) == list(range(10))
+
+
+def stop_by_messages():
+    cluster = prepare(1)
+    cluster.start(1, {"id": KEY, "text": TEXT})
+    for number in range(7):
+        cluster.publish("A", KEY, {"number": number})
+        cluster.run(1)
+    cluster.do(1, "set_limits", {"instance_megabytes": 0})
+    return cluster
+
+
+def list_incidents(cluster):
+    return [it for it in cluster.leaders[1].state.waits.values() if isinstance(it, Incident)]
+
+
+def test_the_stopped_step_keeps_its_variables_through_a_failover_after_the_retry():
+    cluster = stop_by_messages()
+    cluster.do(1, "resolve_incident", list_incidents(cluster)[0].key)
+
+    cluster.crash(1)
+    cluster.run(3)
+
+    assert list_handled(cluster, 1) == list(range(7))
+
+
+def test_the_stopped_step_keeps_its_variables_through_a_retry_during_a_pause():
+    cluster = stop_by_messages()
+    cluster.do(1, "pause_process", "process")
+    cluster.do(1, "resolve_incident", list_incidents(cluster)[0].key)
+    cluster.run(3)
+
+    cluster.leaders[1].pause_process("process", is_paused=False)
+    cluster.run(3)
+
+    assert list_handled(cluster, 1) == list(range(7))
+
+
+def test_a_direct_message_cannot_replace_the_variables_of_a_stopped_step():
+    cluster = stop_by_messages()
+
+    with pytest.raises(CommandRejected, match="is stopped at a limit"):
+        cluster.do(1, "correlate_message", "A", KEY, b'{"number": 7}')
+
+
+def test_the_quota_bounds_the_messages_for_a_stopped_instance():
+    cluster = stop_by_messages()
+    cluster.do(1, "set_limits", {"message_megabytes": 1})
+    for _ in range(4):
+        cluster.publish("A", KEY, {"text": TEXT}, ttl=600)
+
+    with pytest.raises(CommandRejected, match="is held up, and the quota of 1 MB"):
+        cluster.publish("A", KEY, {"text": TEXT}, ttl=600)
+
+
+def test_a_stopped_instance_keeps_a_megabyte_of_signals():
+    cluster = prepare(1, GO)
+    cluster.start(1)
+
+    for _ in range(20):
+        cluster.do(1, "broadcast_signal", "go", json.dumps({"text": TEXT}).encode())
+
+    (hold,) = cluster.leaders[1].state.holds.values()
+    assert len(hold.arrivals) == 4
+    assert "has missed signals named 'go'" in list_incidents(cluster)[-1].message
+
+
+@pytest.mark.parametrize(
+    "each",
+    [
+        [b.boundary("each", "work", A, interrupting=False), b.service_task("handle")],
+        [b.event_subprocess("each", b.start("got", A, interrupting=False), b.service_task("handle"))],
+    ],
+    ids=["a boundary event", "an event subprocess"],
+)
+def test_a_result_does_not_cut_off_the_messages_that_were_buffered_before_it(each):
+    cluster = Outages(model(b.service_task("work"), each), partitions=1)
+    for _ in range(20):
+        cluster.publish("A", KEY, ttl=60)
+    cluster.start(1, {"id": KEY})
+
+    cluster.do(1, "complete_job", *cluster.leaders[1].state.ready_jobs["work"])
+    cluster.run(2)
+
+    assert len(cluster.leaders[1].state.ready_jobs["handle"]) == 20
+    assert "work" in cluster.path
+
+
+@pytest.mark.parametrize("has_job", [False, True], ids=["all handlers end at once", "the last handler waits"])
+def test_a_process_ends_after_the_last_handler_of_its_backlog(has_job):
+    steps = b.exclusive("check"), b.when("=waits"), b.service_task("handle"), ["check", b.when("=not(waits)"), b.end()]
+    each = b.event_subprocess("each", b.start("got", A, interrupting=False), *steps)
+    cluster = Outages(model(b.service_task("work"), [each]), partitions=1)
+    for number in range(20):
+        cluster.publish("A", KEY, {"waits": has_job and number == 19}, ttl=60)
+    cluster.start(1, {"id": KEY})
+
+    for job_type in ("work", "handle"):
+        for key in list(cluster.leaders[1].state.ready_jobs.get(job_type, ())):
+            cluster.do(1, "complete_job", key)
+        cluster.run(2)
+
+    assert cluster.path.count("each") == 20
+    assert cluster.path[-1] == "process"

@@ -145,6 +145,28 @@ def test_a_date_that_is_computed_from_the_present_gives_a_late_job_its_whole_tim
     assert ("until" in cluster.path) == has_fired
 
 
+def test_a_loop_around_a_computed_date_skips_the_rounds_of_a_long_outage():
+    plan = b.script_task("plan", '=now() + duration("PT1S")', "next")
+    wait = b.catch("wait", b.timer(date="=date and time(next)"))
+    cluster = begin(model(PAUSE, b.exclusive("again"), plan, wait, "again"))
+    cluster.now += 2_000_000
+
+    cluster.run()
+
+    assert cluster.path.count("wait") == 1
+
+
+def test_the_inputs_of_a_late_job_get_the_present_time():
+    work = b.service_task("work", inputs={"age": "=now() - date and time(began)"})
+    cluster = begin(model(b.script_task("note", "=now()", "began"), PAUSE, REST, work))
+    stand_still(cluster)
+
+    cluster.run()
+
+    ((_, variables),) = cluster.jobs("work")
+    assert variables["age"] == "PT1M40S"
+
+
 def test_a_changed_limit_does_not_end_catching_up():
     cluster = begin(TWO_TIMERS)
     cluster.publish("A", KEY, ttl=60)

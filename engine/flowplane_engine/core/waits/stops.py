@@ -1,0 +1,64 @@
+"""Keeps the events of a stopped tree from replacing the variables that its postponed steps still need (ADR 54).
+
+Messages mostly wait in a backlog. What is held here are signals, and the messages that were on their way already.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.records.events import IncidentReason, Step
+from flowplane_engine.core.tables.holds import MAX_SUSPENSION_BYTES, measure_arrival
+from flowplane_engine.core.waits.unheard import RETRY
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.waits.rivals import Receiver
+
+
+def may_overwrite(receiver: Receiver, variables: bytes) -> bool:
+    """Return whether an event could replace the variables of the last one for its subscription."""
+    return not receiver.is_once and variables != NO_VARIABLES
+
+
+class Stops:
+    """Made anew whenever a node begins to lead."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._leads_since = tokens.state.now
+
+    def list_blockers(self, receiver: Receiver) -> list[int]:
+        """Return what an event that `may_overwrite` must wait for."""
+        state = self._state
+        root_key = receiver.owner.root.key
+        if root_key in state.stopped:
+            # `Turns.retry` checks all holds when a stop has ended.
+            return [root_key]
+        memory_limits = self._tokens.budgets.memory_limits
+        was_stopped = state.untimed_changes.includes(root_key)
+        continued_at = state.untimed_changes.find_last(root_key) if was_stopped else 0
+        if receiver.key in state.holds or receiver.key in state.backlogs:
+            if memory_limits.max_growth is not None or (was_stopped and state.is_held(receiver.owner)):
+                return [RETRY]
+            # The last leader may have ended a stop, which no snapshot tells.
+            continued_at = max(continued_at, self._leads_since)
+        if continued_at and state.due.has_before(continued_at + memory_limits.pause_ms + 1):
+            return [RETRY]
+        return []
+
+    def refuse_signal(self, receiver: Receiver) -> bool:
+        """Raise an incident if a stopped tree has no room for a further signal, and return whether it has none."""
+        hold = self._state.holds.get(receiver.key)
+        if hold is None or receiver.is_once or receiver.owner.root.key not in self._state.stopped:
+            return False
+        if sum(map(measure_arrival, hold.arrivals)) < MAX_SUSPENSION_BYTES:
+            return False
+        reason = (
+            f"The instance has missed signals named {receiver.name!r}: it was stopped, and had no room to keep more. "
+            "Check what those signals should have done, and then resolve this incident."
+        )
+        self._tokens.raise_incident(receiver.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, receiver.key)
+        return True
