@@ -53,6 +53,9 @@ def list_available(
     state = tokens.state
     topic = (subscription.name, subscription.correlation_key)
     at = find_beginning(state, subscription)
+    if subscription.key in state.backlogs:
+        # It is also owed a message without a time to live from its first millisecond.
+        return state.list_buffered(subscription.process_id, topic, after=after, count=count, at=at - 1)
     if isinstance(subscription, Subscribe):
         cause = subscription.cause
         if cause is None and not (after or tokens.cells.lacks_subscriptions or tokens.moments.is_late(at)):

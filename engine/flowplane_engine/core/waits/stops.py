@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.tables.holds import MAX_SUSPENSION_BYTES, measure_arrival
+from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.waits.unheard import RETRY
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -29,6 +30,9 @@ class Stops:
         self._tokens = tokens
         self._state = tokens.state
         self._leads_since = tokens.state.now
+        # The last leader may just have ended a stop of these trees, which no snapshot tells.
+        waits = tokens.state.waits.values()
+        self._postponed_trees = {wait.owner.root.key for wait in waits if type(wait) is PostponedStep}
 
     def list_blockers(self, receiver: Receiver) -> list[int]:
         """Return what an event that `may_overwrite` must wait for."""
@@ -38,14 +42,14 @@ class Stops:
             # `Turns.retry` checks all holds when a stop has ended.
             return [root_key]
         memory_limits = self._tokens.budgets.memory_limits
-        was_stopped = state.untimed_changes.includes(root_key)
-        continued_at = state.untimed_changes.find_last(root_key) if was_stopped else 0
-        if receiver.key in state.holds or receiver.key in state.backlogs:
-            if memory_limits.max_growth is not None or (was_stopped and state.is_held(receiver.owner)):
-                return [RETRY]
-            # The last leader may have ended a stop, which no snapshot tells.
-            continued_at = max(continued_at, self._leads_since)
-        if continued_at and state.due.has_before(continued_at + memory_limits.pause_ms + 1):
+        is_queued = receiver.key in state.holds or receiver.key in state.backlogs
+        if is_queued and memory_limits.max_growth is not None:
+            return [RETRY]
+        if not (state.untimed_changes.includes(root_key) or root_key in self._postponed_trees):
+            return []
+        continued_at = max(state.untimed_changes.find_last(root_key), self._leads_since)
+        may_have_steps = state.due.has_before(continued_at + memory_limits.pause_ms + 1)
+        if may_have_steps or (is_queued and state.is_held(receiver.owner)):
             return [RETRY]
         return []
 

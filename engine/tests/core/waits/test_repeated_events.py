@@ -1,13 +1,15 @@
 """Each message for a non-interrupting event is handled with its variables, in order, and before a later deadline."""
 
 import json
+from random import Random
 
 import pytest
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Incident
 from flowplane_engine.core.waits import backlogs
-from tests.core.waits.races import GO, HOME, KEY, A, Outages, limit, model
+from tests.core.waits.races import GO, HOME, KEY, A, Outages, model
 from tests.languages.bpmn import build as b
+from tests.seeds import sample
 
 PLACES = [(1, 1), (3, HOME), (3, 2)]
 # Four handlers with this text exceed the limit of their instance.
@@ -19,10 +21,11 @@ def small_portions(monkeypatch):
     monkeypatch.setattr(backlogs, "MESSAGES_AT_ONCE", 6)
 
 
-def prepare(partitions, event=A):
+def prepare(partitions, event=A, deadline="PT21S"):
     handle = b.service_task("handle", inputs={"mine": "=number", "copy": "=text"})
     each = [b.boundary("each", "work", event, interrupting=False), b.task("between"), handle]
-    cluster = Outages(model(*limit(b.service_task("work")), each), partitions=partitions)
+    late = [b.boundary("deadline", "work", b.timer(deadline)), b.end("work-late")]
+    cluster = Outages(model(b.service_task("work"), late, each), partitions=partitions)
     cluster.do(1, "set_limits", {"instance_megabytes": 1})
     cluster.run()
     return cluster
@@ -187,3 +190,45 @@ def test_a_process_ends_after_the_last_handler_of_its_backlog(has_job):
 
     assert cluster.path.count("each") == 20
     assert cluster.path[-1] == "process"
+
+
+def disturb(cluster, chance, partition, root_key):
+    state = cluster.leaders[partition].state
+    match chance.choice(["crash", "cut", "retry", "retry", "suspend", "wait"]):
+        case "crash":
+            cluster.crash(chance.choice(cluster.ids))
+        case "cut":
+            cluster.cut_off = set(chance.sample(cluster.ids, chance.randint(0, 1)))
+        case "retry":
+            for incident in [it for it in state.waits.values() if isinstance(it, Incident)]:
+                cluster.do(partition, "resolve_incident", incident.key)
+        case "suspend":
+            cluster.do(partition, "resume_instance" if state.suspended else "suspend_instance", root_key)
+        case "wait":
+            cluster.run(chance.choice([0, 1, 12]))
+
+
+@pytest.mark.parametrize("seed", sample(range(1000), in_ci=[*range(12), 64, 108, 966]))
+def test_no_stop_outage_or_suspension_changes_what_is_handled(seed):
+    chance = Random(seed)
+    partitions, partition = PLACES[seed % len(PLACES)]
+    cluster = prepare(partitions, deadline="P1D")
+    for number in range(10):
+        cluster.publish("A", KEY, {"number": number}, ttl=5)
+    root_key = cluster.start(partition, {"id": KEY, "text": TEXT})
+
+    for number in range(10, 25):
+        cluster.now += 5
+        cluster.publish("A", KEY, {"number": number}, ttl=chance.choice([0, 5, 600]))
+        disturb(cluster, chance, partition, root_key)
+        disturb(cluster, chance, partition, root_key)
+    cluster.now += 2 * 86_400_000
+    if cluster.leaders[partition].state.suspended:
+        cluster.do(partition, "resume_instance", root_key)
+    cluster.recover()
+    cluster.run(3)
+    if cluster.leaders[partition].state.stopped:
+        resolve_each_stop(cluster, partition)
+
+    assert list_handled(cluster, partition) == list(range(25))
+    assert "work-late" in cluster.path
