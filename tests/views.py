@@ -194,6 +194,12 @@ class ViewEngine:
         self.deploy("changed")
         return self.request("GET", "/view/v1/changes?limit=1").json()["items"][0]["id"]
 
+    def add_setting_change(self):
+        """Limit a new job type, and return that change's id in the change log."""
+        limit = {"type": secrets.token_hex(8), "concurrent_jobs": 9}
+        assert self.request("POST", "/view/v1/job-limits", json=limit).ok
+        return self.request("GET", "/view/v1/changes?limit=1").json()["items"][0]["id"]
+
     def add_draft(self) -> dict[str, str]:
         """Store a draft, and return its id as routes name it."""
         draft_id = secrets.token_hex(8)

@@ -72,7 +72,10 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             engine.deploy("orders")
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
         if "/changes/" in route.pattern:
-            ids |= dict.fromkeys(("change_id", "key"), engine.add_change())
+            # The console leads the undo of a deployment to the page that deploys.
+            needs_setting = action == "undo" and not route.is_api
+            change_id = engine.add_setting_change() if needs_setting else engine.add_change()
+            ids |= dict.fromkeys(("change_id", "key"), change_id)
         if "/view/import" in route.pattern:
             prepare_step(engine, route.pattern.partition("/view/")[2])
         if "draft_id" in route.pattern:
