@@ -131,7 +131,7 @@ def fit_numbers(digests: list[bytes], shown: Shown) -> list[int]:
     # Equal files leave a choice. So this keeps one beginning for each file that can have the last number so far.
     beginnings: list[list[int]] = [[]]
     for number in sorted(it for it in shown if shown[it]):
-        longer = []
+        longer: list[list[int]] = []
         for position in (position for position, digest in enumerate(digests) if digest == shown[number]):
             candidates = (count_on(it, position) for it in beginnings if len(it) <= position)
             longer += islice(([*it, number] for it in candidates if max(it, default=0) < number), 1)
