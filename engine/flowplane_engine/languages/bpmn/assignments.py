@@ -39,7 +39,8 @@ def read_time(text: str) -> str:
     raise ValueError("a date and time such as 2027-01-31T17:00:00Z")
 
 
-def _read_names(text: str) -> list[str]:
+def read_names(text: str) -> list[str]:
+    """Return the names in a JSON list, or those between commas. Raises `ValueError`."""
     try:
         names = _decode_names(text) if text.startswith(("[", "{")) else text.split(",")
     except msgspec.DecodeError:
@@ -57,8 +58,8 @@ def _read_priority(text: str) -> int:
 # Each attribute's reader, which raises what it expects, and its value without a header.
 _ATTRIBUTES: Final[dict[str, tuple[Callable[[str], Any], Any]]] = {
     "assignee": (str, None),
-    "candidateGroups": (_read_names, ()),
-    "candidateUsers": (_read_names, ()),
+    "candidateGroups": (read_names, ()),
+    "candidateUsers": (read_names, ()),
     "dueDate": (read_time, None),
     "followUpDate": (read_time, None),
     "priority": (_read_priority, DEFAULT_PRIORITY),

@@ -239,6 +239,14 @@ def test_roles_and_error_definitions_need_the_release_that_reads_them(element):
         scenario.do(scenario.engine.deploy, [("a.bpmn", line(element))], max_format=6, choice=DialectChoice.CAMUNDA7)
 
 
+def test_candidates_with_both_kinds_of_expressions_need_the_release_that_reads_them():
+    scenario = Camunda7(line(external("a")))
+    file = line(node("userTask", "it", c_candidateGroups="${a},#{a}"))
+
+    with pytest.raises(CommandRejected, match=r"Candidates .* need release 1\.9\.0"):
+        scenario.do(scenario.engine.deploy, [("a.bpmn", file)], max_format=6, choice=DialectChoice.CAMUNDA7)
+
+
 IGNORED = {
     "an empty role": node("userTask", "it", tag("humanPerformer")),
     "the role of a service task": external("it", ROLE),

@@ -30,6 +30,7 @@ def test_the_human_performer_is_the_assignee(api, name, text, assignee):
         (["${boss.replace('d', 'n')}, team-${boss}"], {}, "", "ana team-ada"),
         (["user(bob), sales"], {"c_candidateUsers": "${pair}", "c_candidateGroups": "hr"}, "bob x y", "hr sales"),
         ([], {"c_candidateGroups": "hr, ${names}"}, "", "a b hr"),
+        ([], {"c_candidateGroups": "${boss},#{pair}"}, "", "ada x y"),
     ],
 )
 def test_all_potential_owners_and_attributes_give_candidates(api, name, owners, attributes, users, groups):
@@ -55,3 +56,25 @@ def test_two_assignees_are_refused(api, name):
 
     assert response.status_code == 400
     assert "assignee" in response.json()["message"]
+
+
+@pytest.mark.parametrize(
+    ("text", "owners", "groups"),
+    [
+        ('["a, b","c"]', [], ["a, b", "c"]),
+        ('["a, b","${flag}"]', ["sales"], ["a, b", "true", "sales"]),
+        (",[a", [], ["[a"]),
+        ("hr,${flag}", [], ["hr", "true"]),
+        ("${flag},", [], ["true"]),
+        ("hr,${map}", [], ["hr", "{a=1}"]),
+        ("hr,${numbers}", [], ["hr", "1", "2"]),
+    ],
+)
+def test_a_cluster_also_takes_json_and_values_that_are_no_texts(ours, name, text, owners, groups):
+    roles = (role("potentialOwner", owner) for owner in owners)
+    ours.deploy(line(node("userTask", "review", *roles, c_candidateGroups=text), process_id=name))
+
+    instance = ours.start(name, variables=values(flag=True, map={"a": 1}, numbers=[1, 2]))
+
+    (task,) = ours.ids("task", processInstanceId=instance)
+    assert {link["groupId"] for link in ours.get(f"task/{task}/identity-links")} == set(groups)

@@ -191,13 +191,18 @@ class ActivityReader:
         elif assignees:
             job.computed_headers[f"{HEADER_PREFIX}assignee"] = self._read_attribute("assignee", assignees[0])
         for name, texts in list_candidates(self._xml).items():
-            joined = ",".join(texts)
-            # A text that begins with a bracket is one list in JSON.
-            if len(texts) > 1 and not joined.startswith("[") and ("${" in joined or "#{" in joined):
-                parts = [self._read(f"a value for {name}", text) for text in texts]
-                job.computed_headers[HEADER_PREFIX + name] = Candidates(parts)
-            elif texts:
-                job.computed_headers[HEADER_PREFIX + name] = self._read_attribute(name, joined)
+            if texts:
+                job.computed_headers[HEADER_PREFIX + name] = self._read_candidates(name, texts)
+
+    def _read_candidates(self, name: str, texts: list[str]) -> Expression:
+        attribute = JuelExpression(read_setting(self._xml, name))
+        has_owners = document.child(self._xml, "potentialOwner") is not None
+        if texts == [attribute.text] or (attribute.is_constant and not has_owners):
+            return self._read_attribute(name, attribute.text)
+        if attribute.error:
+            # Earlier releases evaluate the attribute as one text.
+            self._source.newest_feature = "Candidates with both ${…} and #{…}"
+        return Candidates([self._read(f"a value for {name}", text) for text in texts])
 
     def _read_attribute(self, name: str, text: str) -> JuelExpression:
         value = self._read(f"a value for {name}", text)

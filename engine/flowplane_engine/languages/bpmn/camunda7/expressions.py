@@ -5,11 +5,11 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from flowplane_engine.languages.bpmn.assignments import write_time
+from flowplane_engine.languages.bpmn.assignments import read_names, write_time
 from flowplane_engine.languages.bpmn.dialects import parse_version
 from flowplane_engine.languages.bpmn.problems import shorten
 from flowplane_engine.languages.bpmn.times import respell
-from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text, due_time, type_name
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression, as_text, due_time
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.languages.juel.evaluation import MissingVariable
 
@@ -36,15 +36,19 @@ class Candidates(Expression):
         self.is_constant = False
         self._parts = parts
 
-    def evaluate(self, context: Context, *expected: str) -> list[Any]:
-        """Return the names of all parts. The task's creation refuses any other item."""
+    def evaluate(self, context: Context, *expected: str) -> list[str]:
+        """Return the names of all parts. Any value counts as its text, because deployed models rely on that."""
         names = []
         for part in self._parts:
             value = part.evaluate(context)
-            if type_name(value) in ("string", "number"):
-                names += as_text(value).split(",")
-            elif value is not None:
-                names += value if isinstance(value, list) else [value]
+            if isinstance(value, list):
+                names += [as_text(item) for item in value if item is not None]
+                continue
+            text = value if isinstance(value, str) else part.evaluate_text(context) or ""
+            try:
+                names += read_names(text)
+            except ValueError:
+                names += text.split(",")
         return names
 
 

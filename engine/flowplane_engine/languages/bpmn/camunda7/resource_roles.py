@@ -32,12 +32,17 @@ def list_assignees(task: XmlElement) -> list[str]:
 
 def list_candidates(task: XmlElement) -> dict[str, list[str]]:
     """Return the names and expressions of a task's `candidateUsers` and `candidateGroups`."""
-    entries = {name: _split(read_setting(task, name)) for name in ("candidateUsers", "candidateGroups")}
+    entries = {name: _split_attribute(read_setting(task, name)) for name in ("candidateUsers", "candidateGroups")}
     for role in document.children(task, "potentialOwner"):
         for entry in _split(read_role(role)):
             kind, name = found.groups() if (found := _OWNER.fullmatch(entry)) else ("group", entry)
             entries["candidateUsers" if kind == "user" else "candidateGroups"].append(name.strip())
     return entries
+
+
+def _split_attribute(text: str) -> list[str]:
+    # A text that begins with a bracket is one list in JSON.
+    return [text] if text.startswith("[") else _split(text)
 
 
 def _split(text: str) -> list[str]:
