@@ -65,7 +65,7 @@ def find_defined_error(
             if condition.evaluate(step.context) is True:
                 return code, message
         except EvaluationError as error:
-            # A worker must always be able to report a failure.
+            # As in Camunda 7, a failing condition counts as false for a failure. Only the throw can refuse that.
             if failure is None:
                 reason = f"The task was not completed, because its error definition failed: {error}."
                 raise CommandRejected(RejectionCode.INVALID_STATE, reason) from None

@@ -117,3 +117,27 @@ def test_a_worker_of_camunda_8_gets_the_same_result(ours, name, action):
     ours.post(ours.url.replace("engine-rest", f"v2/jobs/{task['id']}/{action}"), variables={"a": 1})
 
     assert list_waits(ours, task) == ["repair"]
+
+
+@ACTIONS
+def test_a_report_is_refused_if_its_uncaught_error_cannot_end_the_task(api, name, action):
+    task = lock(api, name, throw_if("${true}"), parameters({}, {"copy": "${missing}"}), is_caught=False)
+
+    status = api.report(task, action)
+
+    assert status >= 400
+    assert list_waits(api, task) == ["external-task"]
+
+
+@pytest.mark.parametrize(
+    ("action", "members", "message"), [("completion", {}, None), ("failure", {"errorMessage": "second"}, "second")]
+)
+def test_the_error_of_a_worker_of_camunda_8_has_only_that_reports_message(ours, name, action, members, message):
+    task = lock(ours, name, throw_if("${externalTask.retries == 1}"))
+    job = ours.url.replace("engine-rest", f"v2/jobs/{task['id']}")
+    ours.post(f"{job}/failure", errorMessage="first", retries=1)
+    ours.fetch(task["topicName"])
+
+    ours.post(f"{job}/{action}", **members)
+
+    assert read_variables(ours, task) == {"code": "E1", "message": message}
