@@ -14,6 +14,7 @@ from contextlib import suppress
 from hashlib import sha256
 from itertools import count, islice
 from typing import NamedTuple
+from xml.parsers import expat
 
 from flowplane_client.errors import FlowplaneError, NotFound
 from flowplane_client.imports.application import Application
@@ -22,6 +23,7 @@ from flowplane_client.imports.source import Json, join_path
 
 # The cluster writes this for a number or an id that an expression gives.
 COMPUTED = "*"
+_STAGE_ANEW = "First run `flowctl import abort`, and then give the option to `flowctl import stage`."
 # The digest of the form that the source shows for each number, or None if it has no such version.
 Shown = Mapping[int, bytes | None]
 
@@ -40,6 +42,7 @@ class FormNumbers:
         self._versions: defaultdict[str, list[_Version]] = defaultdict(list)
         # For each form and number, a definition that is bound to it.
         self._bound: defaultdict[str, dict[str, str]] = defaultdict(dict)
+        self._bound_by_others: defaultdict[str, dict[str, str]] = defaultdict(dict)
         self._definition_ids: set[str] = set()
         self._numbers: dict[str, int] = {}
 
@@ -58,11 +61,25 @@ class FormNumbers:
                     self._bound[form_id][number] = definition_ids[0]
                     self._definition_ids.update(definition_ids)
 
-    def settle(self, report: Report) -> None:
+    def note_other_bindings(self, form_ids: Collection[str]) -> None:
+        """Note the bindings of the tenant's other processes to these forms, which no later import renumbers."""
+        rows = filter(self._application.is_of_tenant, self._application.other_processes.values())
+        for row in rows if form_ids else ():
+            xml = self._source.read(join_path("process-definition", row["id"], "xml"))["bpmn20Xml"]
+            for form_id, number in _read_bindings(xml):
+                if form_id in form_ids:
+                    self._bound_by_others[form_id][number] = row["id"]
+                    self._definition_ids.add(row["id"])
+
+    def list_files(self) -> dict[str, list[Json]]:
+        """Return the files of each form, the oldest first."""
+        return {form_id: [it.resource for it in versions] for form_id, versions in self._versions.items() if versions}
+
+    def settle(self, report: Report, *, is_open: bool) -> None:
         """Correct the counted numbers, and report each form whose bindings could select a wrong version."""
         given = self._application.form_versions
         shown = self._read_shown()
-        for form_id in sorted({*self._bound, *given}):
+        for form_id in sorted({*self._bound, *self._bound_by_others, *given}):
             versions = self._versions[form_id]
             digests = [version.digest for version in versions]
             if form_id in given:
@@ -70,9 +87,9 @@ class FormNumbers:
                 problem = _check_given(form_id, numbers, digests, shown[form_id])
             else:
                 numbers = fit_numbers(digests, shown[form_id])
-                problem = self._check_known(form_id, shown[form_id] if numbers else ())
+                problem = self._check_known(form_id, digests, shown[form_id], does_fit=bool(numbers))
             if problem:
-                report.problems.append(problem)
+                report.problems.append(f"{problem} {_STAGE_ANEW}" if is_open else problem)
             else:
                 self._numbers.update(zip((version.resource["id"] for version in versions), numbers, strict=True))
 
@@ -82,18 +99,25 @@ class FormNumbers:
             resources = (version.resource for version in self._versions[form_id])
             yield form_id, [(it, COMPUTED in wanted or str(self._numbers[it["id"]]) in wanted) for it in resources]
 
-    def _check_known(self, form_id: str, known: Collection[int]) -> str:
-        total = len(self._versions[form_id])
-        unknown = self._bound[form_id].keys() - set(map(str, known))
+    def _check_known(self, form_id: str, digests: list[bytes], shown: Shown, *, does_fit: bool) -> str:
+        total = len(digests)
+        bound = self._bound_by_others[form_id] | self._bound.get(form_id, {})
+        unknown = bound.keys() - set(map(str, shown if does_fit else ()))
         if not unknown or not total:
             return ""
         number = min(unknown)
         version = "a computed version" if number == COMPUTED else f"version {number}"
         option = shlex.quote(f"{form_id}=1-{total}" if total > 1 else f"{form_id}=1")
+        if _check_given(form_id, list(range(1, total + 1)), digests, shown):
+            advice = "Its numbers have a gap, so give --form-versions"
+        else:
+            advice = (
+                f"If no deployment with this form was ever deleted, add --form-versions {option}. "
+                "Otherwise give that option"
+            )
         return (
-            f"{self._bound[form_id][number]} is bound to {version} of the form “{form_id}”, and the source does not "
-            f"show which file that is. If no deployment with this form was ever deleted, add --form-versions {option}. "
-            "Otherwise give that option the form's numbers from the source's table ACT_RE_CAMFORMDEF."
+            f"{bound[number]} is bound to {version} of the form “{form_id}”, and the source does not show which file "
+            f"that is. {advice} the form's numbers from the source's table ACT_RE_CAMFORMDEF."
         )
 
     def _read_shown(self) -> Mapping[str, Shown]:
@@ -117,8 +141,10 @@ class FormNumbers:
             # The source fails here without a plain start event, or for a computed number. The number stays unknown.
             with suppress(FlowplaneError):
                 yield self._source.read(f"{path}/startForm").get("camundaFormRef"), f"{path}/deployed-start-form"
-            for task in self._source.list_rows("task", processDefinitionId=definition_id):
-                yield task.get("camundaFormRef"), join_path("task", task["id"], "deployed-form")
+            # It cannot list a task whose expression gives a number instead of a text, which may be another import's.
+            with suppress(FlowplaneError):
+                for task in self._source.list_rows("task", processDefinitionId=definition_id):
+                    yield task.get("camundaFormRef"), join_path("task", task["id"], "deployed-form")
 
 
 def fit_numbers(digests: list[bytes], shown: Shown) -> list[int]:
@@ -148,12 +174,34 @@ def _check_given(form_id: str, numbers: list[int], digests: list[bytes], shown: 
         )
     files = dict(zip(numbers, digests, strict=True))
     for number, digest in shown.items():
+        if digest is None and number in files:
+            return (
+                f"The source has no version {number} of the form “{form_id}”, but --form-versions names it. "
+                "Take the numbers from its table ACT_RE_CAMFORMDEF."
+            )
         if digest in digests and files.get(number) != digest:
             return (
                 f"The source shows another file as version {number} of the form “{form_id}” than --form-versions says. "
                 "Take the numbers from its table ACT_RE_CAMFORMDEF."
             )
     return ""
+
+
+def _read_bindings(xml: str) -> list[tuple[str, str]]:
+    """Return the forms and numbers to which a model is bound. The cluster cannot tell, as it may refuse the model."""
+    bindings = []
+
+    def note(_tag: str, attributes: dict[str, str]) -> None:
+        settings = {name.rpartition(":")[2]: value.strip() for name, value in attributes.items()}
+        if settings.get("formRefBinding") == "version" and (number := settings.get("formRefVersion")):
+            bindings.append((settings.get("formRef", ""), number if number.isdecimal() else COMPUTED))
+
+    parser = expat.ParserCreate()
+    parser.StartElementHandler = note
+    # The source decodes each file as UTF-8, and another application's garbled model must not stop this import.
+    with suppress(expat.ExpatError):
+        parser.Parse(xml)
+    return bindings
 
 
 def _read_id(content: bytes) -> str:

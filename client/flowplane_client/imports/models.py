@@ -67,9 +67,11 @@ class Models:
         calls_of_latest: set[str] = set()
         latest = {rows[-1]["id"] for rows in self._versions.values()}
         event_names: set[str] = set()
+        outcomes: dict[tuple[str, str], Json] = {}
         for number, deployment_id in enumerate(chosen, 1):
             body = self._read_deployment(deployment_id, report) | {"start_timers": timers}
             for file in target.send("import_deployment", body, is_dry_run=is_dry_run)["items"]:
+                outcomes[deployment_id, file["name"]] = file
                 ids = [it["id"] for it in self._by_file[deployment_id, file["name"]]]
                 if file["is_known"]:
                     known.update(ids)
@@ -91,8 +93,7 @@ class Models:
         if is_dry_run:
             self._warn_of_shared_events(event_names, report)
             self._check_selection(known, report)
-            self._forms.settle(report)
-            self._check_form_numbers(target, report)
+            self._check_forms(target, outcomes, report)
         return chosen
 
     def read_process(self, definition_id: str) -> Json | None:
@@ -145,14 +146,43 @@ class Models:
         """A task may link the form of any deployment, and a later import could not put it in its place."""
         return any(map(_is_form, self._source.read(join_path("deployment", deployment_id, "resources"))))
 
+    def _check_forms(self, target: Target, outcomes: dict[tuple[str, str], Json], report: Report) -> None:
+        """Settle the forms' numbers, and name each form whose latest version differs between the engines."""
+        done = set(target.progress["deployment_ids"])
+        forms = self._forms.list_files()
+
+        def has(resource: Json, flag: str) -> bool:
+            return bool(outcomes.get((resource["deploymentId"], resource["name"]), {}).get(flag))
+
+        pending = {form_id: [it for it in files if it["deploymentId"] not in done] for form_id, files in forms.items()}
+        new_ids = {form_id for form_id, files in pending.items() if not all(has(it, "is_known") for it in files)}
+        self._forms.note_other_bindings(new_ids)
+        self._forms.settle(report, is_open=target.phase is not None)
+        self._check_form_numbers(target, report)
+        for form_id, files in forms.items():
+            if not has(files[-1], "differs_from_latest"):
+                continue
+            # The settled numbers decide what is known. Once one version is added, all later ones follow it.
+            differing = (it for it in pending[form_id] if has(it, "differs_from_latest"))
+            if all(self._try_form(target, it)["is_known"] for it in differing):
+                effect = "It stays the latest. To use the source's, deploy that after the import."
+            else:
+                effect = "The source's becomes the latest. To keep the cluster's, deploy it again after the import."
+            difference = f"The cluster's latest version of the form “{form_id}” differs from the source's."
+            report.warn(f"{difference} {effect}", files[-1]["name"])
+
+    def _try_form(self, target: Target, resource: Json) -> Json:
+        body = {"id": resource["deploymentId"], "tenant_id": self._application.tenant_id or None}
+        body["files"] = [self._read_file(resource)]
+        outcome: Json = target.send("import_deployment", body, is_dry_run=True)["items"][0]
+        return outcome
+
     def _check_form_numbers(self, target: Target, report: Report) -> None:
         """Report the bound forms that cannot keep their numbers. A new version that loses its own shifts the next."""
         done = set(target.progress["deployment_ids"])
         for form_id, files in self._forms.list_bound_forms():
             for resource, is_selected in files:
-                body = {"id": resource["deploymentId"], "tenant_id": self._application.tenant_id or None}
-                body["files"] = [self._read_file(resource)]
-                (file,) = target.send("import_deployment", body, is_dry_run=True)["items"]
+                file = self._try_form(target, resource)
                 is_new = not file["is_known"] and resource["deploymentId"] not in done
                 if file["is_number_taken"] and (is_selected or is_new):
                     report.problems.append(

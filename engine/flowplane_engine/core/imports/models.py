@@ -78,6 +78,7 @@ class FileOutcome(msgspec.Struct):
     event_names: list[str] = []
     is_known: bool = False
     is_number_taken: bool = False
+    differs_from_latest: bool = False
 
 
 class _Version(msgspec.Struct):
@@ -155,6 +156,8 @@ class ImportedModels(Deployments):
             outcomes[file.name].is_known = bool(read) and all(version.known_key for version in read)
             if not read:
                 other_files.append((file.name, file.content))
+                if file.form_version:
+                    outcomes[file.name].warnings.append("It is no valid form, so a formRef will not find this version.")
         while unbound := self._bind(versions):
             outcomes[unbound.resource_name].refusal = unbound.problem
             versions = [version for version in versions if version.file_name != unbound.resource_name]
@@ -240,6 +243,8 @@ class ImportedModels(Deployments):
         outcome.warnings += [warning.message for warning in model.warnings]
         if isinstance(model, Form) and (number := version.form_version):
             outcome.is_number_taken = number not in (self._number_form(model, number), *self._list_equal_forms(model))
+            latest_key = self._state.catalogue.find_latest(ResourceKind.FORM, model.id)
+            outcome.differs_from_latest = bool(latest_key) and self._read_content(latest_key) != model.content
         if not isinstance(model, Process):
             return
         self._plan_start_events(version.file_name, model, only=(EventType.MESSAGE, EventType.SIGNAL))

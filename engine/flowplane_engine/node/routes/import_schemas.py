@@ -130,6 +130,7 @@ class ImportedFile(TypedDict):
     event_names: list[str]
     is_known: Annotated[bool, about("The cluster had its versions before this request.")]
     is_number_taken: Annotated[bool, about("Other versions in the cluster are in the way of its number.")]
+    differs_from_latest: Annotated[bool, about("It is a form whose latest version in the cluster has other content.")]
 
 
 class ImportedFiles(TypedDict):

@@ -11,8 +11,8 @@ pytestmark = pytest.mark.servers
 WAIT = node("userTask", "wait")
 
 
-def form(title):
-    return {"a.form": json.dumps({"id": "check", "title": title})}
+def form(title, form_id="check"):
+    return {"a.form": json.dumps({"id": form_id, "title": title})}
 
 
 def fill(number, kind="userTask"):
@@ -168,3 +168,102 @@ def test_a_number_that_the_source_has_used_again_is_refused(engines, caller):
 
     assert "bound to this version" in problem
     assert "The cluster has other versions" in problem
+
+
+def test_a_number_that_the_source_lacks_is_refused(with_gap):
+    with_gap.theirs.deploy(line(fill("2")))
+    with_gap.theirs.start("process")
+
+    (problem,) = with_gap.run("check", "--form-versions", "check=1-3", code=6)["problems"]
+
+    assert "has no version 2" in problem
+
+
+@pytest.mark.parametrize("number", ["${'2'}", "${'3'}"])
+def test_counted_numbers_are_not_suggested_once_a_gap_shows(with_gap, number):
+    with_gap.theirs.deploy(line(fill(number)))
+    with_gap.theirs.start("process")
+
+    (problem,) = with_gap.run("check", code=6)["problems"]
+
+    assert "have a gap" in problem
+    assert "check=1-3" not in problem
+
+
+def test_the_first_import_keeps_the_numbers_that_a_later_one_needs(with_gap):
+    with_gap.theirs.deploy(line(WAIT, process_id="other"))
+    with_gap.theirs.deploy(line(fill("3")))
+    instance = with_gap.theirs.start("process")
+    with_gap.run("stage", "--process", "other")
+    # The second application still runs, so the task that has told the number can end before the commit.
+    result_of(with_gap.theirs.send("DELETE", f"process-instance/{instance}"))
+    with_gap.run("commit")
+    with_gap.run("finish")
+
+    with_gap.move("--process", "process", "--form-versions", "check=1,3,4")
+
+    assert show_form(with_gap.ours) == "c"
+
+
+def test_the_first_import_asks_for_the_numbers_of_a_task_that_the_source_cannot_list(with_gap):
+    with_gap.theirs.deploy(line(WAIT, process_id="other"))
+    with_gap.theirs.deploy(line(fill("${3}")))
+    with_gap.theirs.start("process")
+
+    (problem,) = with_gap.run("check", "--process", "other", code=6)["problems"]
+
+    assert "--form-versions" in problem
+
+
+def test_the_first_import_asks_for_the_numbers_of_a_process_that_cannot_move_yet(with_gap):
+    with_gap.theirs.deploy(line(WAIT, process_id="other"))
+    with_gap.theirs.deploy(line(fill("3"), node("receiveTask", "refused")))
+
+    (problem,) = with_gap.run("check", "--process", "other", code=6)["problems"]
+
+    assert "--form-versions" in problem
+
+
+def test_a_commit_that_needs_numbers_advises_to_stage_anew(with_gap):
+    with_gap.theirs.deploy(line(WAIT))
+    with_gap.run("stage")
+    with_gap.theirs.deploy(line(fill("3")))
+
+    (problem,) = with_gap.run("commit", code=6)["problems"]
+
+    assert "`flowctl import abort`, and then give the option to `flowctl import stage`" in problem
+
+
+@pytest.mark.parametrize(
+    ("in_cluster", "in_source", "effects", "latest"),
+    [
+        ("ax", "aaa", ["The source's becomes the latest"], "a"),
+        ("abc", "xb", ["The source's becomes the latest"], "b"),
+        ("ax", "a", ["It stays the latest"], "x"),
+        ("abc", "bcb", ["It stays the latest"], "c"),
+        ("ab", "ab", [], "b"),
+        ("", "ab", [], "b"),
+    ],
+)
+def test_the_dry_run_says_which_form_will_be_the_latest(engines, in_cluster, in_source, effects, latest):
+    # A cluster does not use the numbers of deleted versions again, so each case has its own form.
+    form_id = f"form-{in_cluster}-{in_source}"
+    for api, titles in ((engines.ours, in_cluster), (engines.theirs, in_source)):
+        for title in titles:
+            api.deploy_files(form(title, form_id))
+    link = {"c_formRef": form_id, "c_formRefBinding": "latest"}
+    engines.theirs.deploy(line(node("userTask", "fill", **link)))
+
+    warnings = engines.run("check")["warnings"]
+    engines.move()
+
+    assert [it["message"].split(". ")[1] for it in warnings if "differs" in it["message"]] == effects
+    assert show_form(engines.ours) == latest
+
+
+def test_the_dry_run_names_a_form_that_the_cluster_cannot_read(engines):
+    engines.theirs.deploy_files(form(float("nan")) | {"a.bpmn": line(WAIT)})
+
+    warnings = engines.run("check")["warnings"]
+
+    assert [it["examples"] for it in warnings if "no valid form" in it["message"]] == [["a.form"]]
