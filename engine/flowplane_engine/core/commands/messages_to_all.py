@@ -16,6 +16,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.waits.kept_arrivals import check_direct_message
+from flowplane_engine.core.waits.stops import check_not_stopped
 from flowplane_engine.languages.feel import decode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -55,25 +56,29 @@ def send_to_all(
     return [broker.start_process(process_id, *details) for process_id in starts]
 
 
-def check_receiver(subscription: MessageSubscription, variables: bytes) -> None:
+def check_receiver(state: State, subscription: MessageSubscription, variables: bytes) -> None:
     """Raise `CommandRejected` if a subscription could not take a message now."""
     check_direct_message(subscription)
+    if not subscription.owner.root.suspension:
+        check_not_stopped(state, subscription, variables)
     if not has_room(subscription.owner, variables):
         reason = f"The message's variables do not fit into the instance {subscription.owner.process_instance.key}."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 
 def deliver_to_instance(tokens: Tokens, broker: MessageBroker, request: DeliverToInstance) -> None:
-    """A receiver that has run out of room since `check_receiver` gets an incident."""
+    """A receiver that has run out of room or was stopped since `check_receiver` gets an incident."""
     variables = request.message.variables
     for subscription in list_receivers(tokens.state, request):
-        if not subscription.owner.root.suspension:
-            broker.deliver(subscription.key, variables, 0)
-            continue
+        is_suspended = subscription.owner.root.suspension is not None
         try:
-            broker.keep_direct(subscription, variables)
+            if is_suspended:
+                broker.keep_direct(subscription, variables)
+            else:
+                broker.deliver(subscription.key, variables, 0)
         except CommandRejected:
-            reason = f"The suspended instance had no room to keep the message {subscription.name!r}. Send it again."
+            problem = "suspended instance had no room to keep" if is_suspended else "stopped instance could not take"
+            reason = f"The {problem} the message {subscription.name!r}. Send it again."
             tokens.raise_incident(subscription.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, subscription.key)
 
 

@@ -41,7 +41,7 @@ from flowplane_engine.core.waits.delayed import find_cause, list_available, may_
 from flowplane_engine.core.waits.kept_arrivals import check_direct_message, has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
-from flowplane_engine.core.waits.stops import may_overwrite
+from flowplane_engine.core.waits.stops import check_not_stopped
 from flowplane_engine.core.waits.suspending import list_waits, stop_for_dropped_event
 
 if TYPE_CHECKING:
@@ -189,12 +189,7 @@ class MessageBroker:
     def _check_direct(self, subscription: MessageSubscription, variables: bytes) -> None:
         """Raise `CommandRejected` if a subscription cannot handle a message now."""
         check_not_suspended(subscription.owner)
-        if subscription.owner.root.key in self._state.stopped and may_overwrite(subscription, variables):
-            raise CommandRejected(
-                RejectionCode.INVALID_STATE,
-                f"The instance of {subscription.process_id!r} that waits for this message is stopped at a limit. "
-                "Resolve its incident first, or publish the message, which then waits.",
-            )
+        check_not_stopped(self._state, subscription, variables)
 
     def keep_direct(self, subscription: MessageSubscription, variables: bytes) -> bool:
         """Keep a message for one suspended instance, and return whether it fits. Raises `CommandRejected`."""

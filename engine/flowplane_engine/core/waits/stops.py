@@ -8,19 +8,31 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.records.events import IncidentReason, Step
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.holds import MAX_SUSPENSION_BYTES, measure_arrival
-from flowplane_engine.core.tables.instances import PostponedStep
+from flowplane_engine.core.tables.instances import MessageSubscription, PostponedStep
 from flowplane_engine.core.waits.unheard import RETRY
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.core.waits.rivals import Receiver
 
 
 def may_overwrite(receiver: Receiver, variables: bytes) -> bool:
     """Return whether an event could replace the variables of the last one for its subscription."""
     return not receiver.is_once and variables != NO_VARIABLES
+
+
+def check_not_stopped(state: State, subscription: MessageSubscription, variables: bytes) -> None:
+    """Raise `CommandRejected` if a message that cannot wait would replace the variables of a stopped step."""
+    if subscription.owner.root.key in state.stopped and may_overwrite(subscription, variables):
+        raise CommandRejected(
+            RejectionCode.INVALID_STATE,
+            f"The instance of {subscription.process_id!r} that waits for this message is stopped at a limit. "
+            "Resolve its incident first, or publish the message, which then waits.",
+        )
 
 
 class Stops:

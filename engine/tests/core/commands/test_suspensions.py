@@ -208,7 +208,7 @@ def test_a_process_that_could_wait_but_does_not_leaves_the_refusal_in_place():
 
 def keep_directly(scenario, variables=b"{}"):
     first = next(it for it in scenario.engine.state.waits.values() if isinstance(it, MessageSubscription))
-    check_receiver(first, variables)
+    check_receiver(scenario.engine.state, first, variables)
     receivers = {first.owner.process_instance.key: [first.key]}
     scenario.do(scenario.engine.send_to_all, DirectMessage(first.name, variables), receivers, ())
 

@@ -4,6 +4,8 @@ import json
 from random import Random
 
 import pytest
+from flowplane_engine.core.commands.messages_to_all import check_receiver
+from flowplane_engine.core.records.requests import DirectMessage
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.instances import Incident
 from flowplane_engine.core.waits import backlogs
@@ -129,6 +131,24 @@ def test_a_direct_message_cannot_replace_the_variables_of_a_stopped_step():
 
     with pytest.raises(CommandRejected, match="is stopped at a limit"):
         cluster.do(1, "correlate_message", "A", KEY, b'{"number": 7}')
+
+
+def test_a_message_to_all_is_refused_before_any_receiver_gets_it():
+    state = stop_by_messages().leaders[1].state
+    (subscription,) = state.message_subscriptions["A", KEY].values()
+
+    with pytest.raises(CommandRejected, match="is stopped at a limit"):
+        check_receiver(state, subscription, b'{"number": 7}')
+
+
+def test_a_receiver_that_has_stopped_since_that_check_gets_an_incident():
+    cluster = stop_by_messages()
+    (subscription,) = cluster.leaders[1].state.message_subscriptions["A", KEY].values()
+    receivers = {subscription.owner.root.key: [subscription.key]}
+
+    cluster.do(1, "send_to_all", DirectMessage("A", b'{"number": 7}'), receivers, ())
+
+    assert "could not take the message 'A'" in list_incidents(cluster)[-1].message
 
 
 def test_the_quota_bounds_the_messages_for_a_stopped_instance():

@@ -24,7 +24,7 @@ async def check_receivers(partition: Partition, _call: Camunda7Call, command: Ch
     async with partition.reading() as state:
         for key, subscription_keys in command.receivers.items():
             for subscription in list_receivers(state, DeliverToInstance(key, subscription_keys, command.message)):
-                check_receiver(subscription, command.message.variables)
+                check_receiver(state, subscription, command.message.variables)
                 executions.append((key, describe_execution(state, subscription.owner)))
     return msgspec.json.encode(executions)
 
