@@ -58,6 +58,9 @@ class LateResults:
         return earlier
 
     def _refuse_if_delayed(self, job: Job, rivals: list[Rival]) -> None:
+        if any(map(self._turns.has_backlog, rivals)):
+            reason = f"Job {job.key} must follow earlier messages, which its instance has yet to handle."
+            raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Nothing was changed. Try again later.")
         silences = (peer.silent_since for peer in self._turns.progress.peers.values())
         has_outage = any(map(self._tokens.moments.is_late, filter(None, silences)))
         if has_outage and any(rival.key in self._state.holds for rival in rivals):

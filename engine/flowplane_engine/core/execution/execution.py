@@ -206,7 +206,7 @@ class Execution:
     def _do(self, instance: ElementInstance, step: Step) -> None:
         savepoint = take_savepoint(self._tokens)
         try:
-            if step is _FINISH and (self._state.holds or self._state.backlogs) and not self._turns.admit_end(instance):
+            if step is _FINISH and self._turns.may_owe_events() and not self._turns.admit_end(instance):
                 return
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return

@@ -284,6 +284,22 @@ class TellProgress(_Request, tag=18):
     lent: dict[int, Loan] = {}
 
 
+class TellBacklog(_Request, tag=52):
+    """This subscription has a backlog from now on. It needs format 7."""
+
+    key: int
+
+
+class TellServed(_Request, tag=53):
+    """Follows the last buffered message for a subscription that takes every message. It needs format 7.
+
+    `served_key` is as in `DeliverMessage`.
+    """
+
+    key: int
+    served_key: int
+
+
 class AskOldest(_Request, tag=19):
     """Asks for a `TellOldest` (`core.waits.retention`)."""
 
@@ -405,6 +421,8 @@ PartitionRequest: TypeAlias = (
     | Renumber
     | AskProgress
     | TellProgress
+    | TellBacklog
+    | TellServed
     | AskOldest
     | TellOldest
     | AskLoans

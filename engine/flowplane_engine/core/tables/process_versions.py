@@ -31,9 +31,14 @@ _ANY_NAME: Final = None
 
 
 class ProcessVersions(Mapping[int, Process]):
-    """The versions by their keys. Reading one compiles it, unless an instance in memory or `State.latest` has it."""
+    """The versions by their keys. Reading one compiles it, unless an instance in memory or `State.latest` has it.
+
+    Attributes:
+        has_repeated_messages: a version that an instance in memory may use has a non-interrupting message event.
+    """
 
     def __init__(self, catalogue: VersionCatalogue) -> None:
+        self.has_repeated_messages = False
         self._catalogue = catalogue
         self._tags: dict[int, str] = {}
         self._packed: dict[int, ProcessRow] = {}
@@ -166,7 +171,17 @@ class ProcessVersions(Mapping[int, Process]):
         process.bound = row.bound
         self._compiled[row.key] = process
         self._tags[row.key] = process.version_tag
+        self.has_repeated_messages = self.has_repeated_messages or _repeats_message(process)
         return process
+
+
+def _repeats_message(process: Process) -> bool:
+    for element in (process.root, *filter(None, process.elements)):
+        for catcher in element.catches:
+            is_repeated = catcher is not element and not catcher.is_interrupting
+            if is_repeated and catcher.event is not None and catcher.event.type is EventType.MESSAGE:
+                return True
+    return False
 
 
 def _list_awaited(process: Process) -> Iterator[tuple[EventType, str | None]]:

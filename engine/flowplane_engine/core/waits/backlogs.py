@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
-from flowplane_engine.core.records.requests import Subscribe
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.records.requests import Subscribe, TellBacklog
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, OUTAGES_FORMAT, require_format
 from flowplane_engine.core.tables.instances import MessageSubscription
 from flowplane_engine.core.waits.backlog_expiries import BacklogExpiries
 from flowplane_engine.core.waits.delayed import find_beginning, list_available
@@ -77,7 +77,7 @@ class Backlogs:
             if tokens.can_use_format(CONTROLS_FORMAT):
                 require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
                 since = find_beginning(self._state, subscription)
-                tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after, since))
+                self._record(BacklogPostponed(key, subscription.name, subscription.correlation_key, after, since))
                 receiver = partition_of_key(key)
                 if receiver == self._state.partition:
                     self.unfinished[key] = None
@@ -115,7 +115,15 @@ class Backlogs:
         """Have a subscription get this message and the later ones when it has room again."""
         if key not in self._state.backlogs:
             after = message.key - 1
-            self._tokens.emit(BacklogPostponed(key, message.name, message.correlation_key, after, self._state.now))
+            self._record(BacklogPostponed(key, message.name, message.correlation_key, after, self._state.now))
+
+    def _record(self, backlog: BacklogPostponed) -> None:
+        """Another partition must learn of a new backlog, or a job's result there would cut it off."""
+        state = self._state
+        receiver = partition_of_key(backlog.key)
+        if receiver != state.partition and backlog.key not in state.backlogs and state.format >= OUTAGES_FORMAT:
+            self._tokens.send(receiver, TellBacklog(backlog.key))
+        self._tokens.emit(backlog)
 
     def end(self, key: int) -> None:
         """Drop a subscription's backlog, if it has one. Its messages stay buffered."""

@@ -421,6 +421,8 @@ class MessageBroker:
             self.backlogs.unfinished[key] = None
         else:
             self.backlogs.end(key)
+            if partition_of_key(key) != state.partition:
+                self._turns.progress.tell_served(key)
 
     def continue_portion(self, portion: Portion) -> bool:
         """Give a subscription of this partition the next message of its portion. Return whether one could go on."""
@@ -538,6 +540,8 @@ class MessageBroker:
         for message in self._buffered_for(subscription, Portion(), after):
             if self._send(message, subscription, is_buffered=True) and subscription.is_once:
                 break
+        if not subscription.is_once and subscription.key not in self._state.backlogs:
+            self._turns.progress.tell_served(subscription.key)
 
     def unsubscribe(self, key: int, name: str, correlation_key: str) -> None:
         """Remove the subscription of an instance on another partition, if it is still here."""

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
-from flowplane_engine.core.records.requests import AskProgress, Loan, TellProgress
+from flowplane_engine.core.records.requests import AskProgress, Loan, TellProgress, TellServed
+from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
@@ -39,7 +40,7 @@ class Peer:
 
     delivered_until: int = 0
     served_key: int = 0
-    backlogs: frozenset[int] = frozenset()
+    backlogs: set[int] = field(default_factory=set)
     lent: dict[int, Loan] = field(default_factory=dict)
     returned: dict[int, int] = field(default_factory=dict)
     silent_since: int = 0
@@ -85,7 +86,7 @@ class Progress:
         peer = self.peers[sender]
         peer.silent_since = 0
         peer.served_key = max(peer.served_key, answer.question.last_key)
-        peer.backlogs = frozenset(answer.backlogs)
+        peer.backlogs = set(answer.backlogs)
         peer.lent = answer.lent
         peer.returned = {topic: number for topic, number in peer.returned.items() if number > peer.asked_number}
         if answer.question.asked_at <= self._state.now:
@@ -106,6 +107,12 @@ class Progress:
         if self._state.shared_topics or (self._state.backlogs and self._list_backlogs(receiver)):
             return 0
         return self.peers[receiver].subscribed_key
+
+    def tell_served(self, key: int) -> None:
+        """Say that a subscription lacks no buffered message, so that the end of its wait needs no question."""
+        if self._state.format >= OUTAGES_FORMAT:
+            receiver = partition_of_key(key)
+            self._tokens.send(receiver, TellServed(key, self.find_served_key(receiver)))
 
     def take_served_key(self, sender: int, key: int) -> None:
         """Note the `served_key` of a delivery."""

@@ -52,8 +52,10 @@ from flowplane_engine.core.waits.stops import Stops, may_overwrite
 from flowplane_engine.core.waits.unheard import RETRY, Unheard
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.records.requests import TellProgress
+    from flowplane_engine.core.records.requests import TellProgress, TellServed
     from flowplane_engine.core.tables.instances import ElementInstance, Wait
 
 _RETRY_MS: Final = 1000
@@ -223,16 +225,26 @@ class Turns:
     # The ends of elements ---------------------------------------------------------------------------------------------
 
     def may_be_behind(self) -> bool:
-        """Return whether a job's result could overtake a timer, because that is held or not looked at yet."""
+        """Return whether a job's result could overtake an event, or a timer that is held or not looked at yet."""
         state = self._state
-        if state.holds or state.backlogs:
+        if self.may_owe_events():
             return True
         if state.format < OUTAGES_FORMAT or not state.outboxes:
             return False
         return state.due.has_before(state.now)
 
+    def may_owe_events(self) -> bool:
+        """Return whether a timer or event may be held, or a message may be in a backlog on any partition."""
+        state = self._state
+        return bool(state.holds or state.backlogs or (state.processes.has_repeated_messages and state.outboxes))
+
+    def has_backlog(self, rival: Rival) -> bool:
+        """Return whether a rival is known to have a backlog, on any partition."""
+        peers = self.progress.peers.values()
+        return rival.key in self._state.backlogs or any(rival.key in peer.backlogs for peer in peers)
+
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
-        """Return the timers and held events that must come before an instance's end."""
+        """Return the timers and events that must come before an instance's end."""
         root = instance.root
         if not self._tokens.can_use_format(OUTAGES_FORMAT):
             return []
@@ -240,14 +252,20 @@ class Turns:
             return []
         moments = self._tokens.moments
         rivals = list_rivals_of_end(instance)
-        if root.key in moments:
-            # The cause of these steps has waited for all other rivals.
-            rivals = (wait for wait in instance.waits if isinstance(wait, Timer))
-            time = moments.find_time(instance)
+        if (moment := moments.get(root.key)) is not None:
+            rivals = _list_remaining_rivals(instance, moment)
+            time = moment.time
         else:
             time = self._find_event_time(instance, self._state.now)
-        earlier = (rival for rival in rivals if 0 < self._find_time(rival) < time)
-        return [rival for rival in earlier if not isinstance(rival, Timer) or self._is_overdue(rival)]
+        earlier = []
+        for rival in rivals:
+            if isinstance(rival, Timer):
+                is_earlier = 0 < self._find_time(rival) < time and self._is_overdue(rival)
+            else:
+                is_earlier = 0 < self._find_time(rival) < time or bool(self._unheard.find_buffered(rival))
+            if is_earlier:
+                earlier.append(rival)
+        return earlier
 
     def admit_end(self, instance: ElementInstance) -> bool:
         """Return whether an instance ends now. Its last step is held otherwise."""
@@ -269,7 +287,7 @@ class Turns:
         hold = state.holds[step.key]
         rivals = [rival for rival in list_rivals_of_end(step.owner) if 0 < self._find_time(rival) < hold.due]
         if not rivals:
-            return True
+            return hold.is_released or not self._awaits_buffered(step)
         self.ready.update((rival.key, None) for rival in rivals if _is_last_reminder(rival))
         last = max(rivals, key=self._find_time)
         self._blocked[last.key][step.key] = None
@@ -281,19 +299,28 @@ class Turns:
             self._blocked[RETRY][step.key] = None
         return False
 
+    def _awaits_buffered(self, step: PostponedStep) -> bool:
+        """Return whether a step must wait for another partition's messages. If so, it is woken when that may change."""
+        for rival in list_rivals_of_end(step.owner):
+            if blockers := self._unheard.find_buffered(rival):
+                for blocker in blockers:
+                    self._blocked[blocker][step.key] = None
+                return True
+        return False
+
     def _find_time(self, rival: Rival) -> int:
         """Return the time of a timer, or of the next event that a subscription holds or is owed, or 0."""
         if isinstance(rival, Timer):
             return find_timer_time(self._state, rival)
+        # A buffered message comes before a result in the same millisecond, which a test's clock may never leave.
         if (hold := self._state.holds.get(rival.key)) is not None:
-            return hold.time
+            return max(hold.time - 1, 1) if hold.arrivals[0].is_buffered else hold.time
         backlog = self._state.backlogs.get(rival.key)
         # With full memory, the backlog stands still until instances have ended.
         if backlog is None or self._tokens.budgets.memory_limits.max_growth is not None:
             return 0
         assert isinstance(rival, MessageSubscription)
         message = next(list_available(self._tokens, rival, backlog.after, 1), None)
-        # It comes before a result in the same millisecond, which a test's clock may never leave.
         return 0 if message is None else max(message.published_at - 1, 1)
 
     def _find_earlier_step(self, wait: Rival, time: int) -> list[int]:
@@ -374,7 +401,7 @@ class Turns:
     def _is_surely_first(self, delivery: DeliverMessage, time: int) -> bool:
         """Spare the usual message of this partition the search for its rivals."""
         state = self._state
-        if time != state.now or state.holds or state.backlogs or self._tokens.new_subscriptions:
+        if time != state.now or self.may_owe_events() or self._tokens.new_subscriptions:
             return False
         return partition_of_key(delivery.message_key) == state.partition and not state.due.has_before(time + 1)
 
@@ -485,7 +512,7 @@ class Turns:
         time = self._find_event_time(rival.owner, message.published_at)
         if time > rival.opened_at:
             return time, LIVE_RANK, message.key
-        if isinstance(wait, MessageSubscription) and not shares_key(wait, rival):
+        if isinstance(wait, MessageSubscription) and not shares_key(wait, rival) and rival.key not in state.backlogs:
             # Among buffered messages with different correlation keys, the order of the model decides.
             return None
         return rival.opened_at, BUFFERED_RANK, message.key
@@ -511,6 +538,12 @@ class Turns:
         """Have the holds checked again that wait for a partition."""
         self.progress.take_answer(sender, answer)
         self.ready.update(self._blocked.pop(sender, {}))
+
+    def take_served(self, sender: int, report: TellServed) -> None:
+        """Have the holds checked again that wait for a subscription's buffered messages."""
+        self.progress.peers[sender].backlogs.discard(report.key)
+        self.progress.take_served_key(sender, report.served_key)
+        self.wake(report.key)
 
     def find_next(self) -> int | None:
         """Return when a hold must be checked again."""
@@ -549,6 +582,15 @@ class Turns:
         self.ready.update(self.woken)
         self.woken.clear()
         self.progress.ask_wanted()
+
+
+def _list_remaining_rivals(instance: ElementInstance, moment: Moment) -> Iterator[Rival]:
+    """Yield the rivals of an instance's end for which the cause of the present steps has not waited already."""
+    # A job's result does not compete with the non-interrupting events of the scopes that it goes on to end.
+    follows_work = not (moment.is_of_timer or moment.message_key or moment.signal_number)
+    for wait in instance.waits:
+        if isinstance(wait, Timer) or (follows_work and isinstance(wait, MessageSubscription) and not wait.is_once):
+            yield wait
 
 
 def _is_ending(instance: ElementInstance) -> bool:

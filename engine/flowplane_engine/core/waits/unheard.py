@@ -42,9 +42,11 @@ class Unheard:
         blockers = []
         for rival in rivals:
             is_same_key = shares_key(wait, rival) or (rival is wait and isinstance(wait, MessageSubscription))
+            is_patient = is_timer or is_same_key
+            if not is_patient:
+                blockers = blockers or self.find_buffered(rival)
             if isinstance(rival, Timer) or not (needs_time or is_same_key):
                 continue
-            is_patient = is_timer or is_same_key
             for partition in self._list_sources(rival):
                 peer = progress.peers[partition]
                 is_unserved = isinstance(rival, MessageSubscription) and rival.key > peer.served_key
@@ -63,6 +65,29 @@ class Unheard:
             if is_timer and isinstance(rival, MessageSubscription):
                 blockers = blockers or self._find_lenders(rival, time)
         return blockers
+
+    def find_buffered(self, rival: Rival) -> list[int]:
+        """Return what to wait for if a reachable partition may have buffered messages for a non-interrupting event.
+
+        Delivering them can take much longer than a difference between two clocks, even without any outage.
+        """
+        state = self._state
+        tokens = self._tokens
+        if not isinstance(rival, MessageSubscription) or rival.is_once or rival.key in state.holds:
+            return []
+        home = state.find_remote_home(rival.correlation_key)
+        is_unsent = tokens.new_subscriptions and rival.key >= tokens.new_subscriptions[0].key
+        # With full memory, instances must be able to end.
+        if not home or is_unsent or tokens.budgets.memory_limits.max_growth is not None:
+            return []
+        peer = self._progress.peers[home]
+        if rival.key > peer.served_key:
+            self._progress.wanted.add(home)
+        elif rival.key not in peer.backlogs:
+            return []
+        if self._progress.is_unreachable(home):
+            return []
+        return [rival.key, home, RETRY]
 
     def _find_lenders(self, rival: MessageSubscription, time: int) -> list[int]:
         """Return what to wait for if another instance has an earlier message, which it may still pass on."""

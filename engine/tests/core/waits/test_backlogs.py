@@ -7,6 +7,7 @@ from flowplane_engine.core.commands.due_items import DueItemFailed
 from flowplane_engine.core.limits.host import StaticHost
 from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import MessageCorrelated
+from flowplane_engine.core.records.requests import DeliverMessage
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT, OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import Incident
@@ -183,7 +184,7 @@ def test_another_partition_gets_a_portion_when_it_has_the_one_before():
 
     cluster.carry(1, 2)
     cluster.wait(0)
-    assert len(cluster.leaders[2].state.outboxes[1].pending) == PORTION
+    assert sum(isinstance(it, DeliverMessage) for it in cluster.leaders[2].state.outboxes[1].pending) == PORTION
     cluster.publish("paid", key, {"number": 2 * PORTION + 1}, ttl=600)
     cluster.crash(2)
     for _ in range(2):

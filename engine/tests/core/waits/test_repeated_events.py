@@ -173,27 +173,6 @@ def test_a_stopped_instance_keeps_a_megabyte_of_signals():
     assert "has missed signals named 'go'" in list_incidents(cluster)[-1].message
 
 
-@pytest.mark.parametrize(
-    "each",
-    [
-        [b.boundary("each", "work", A, interrupting=False), b.service_task("handle")],
-        [b.event_subprocess("each", b.start("got", A, interrupting=False), b.service_task("handle"))],
-    ],
-    ids=["a boundary event", "an event subprocess"],
-)
-def test_a_result_does_not_cut_off_the_messages_that_were_buffered_before_it(each):
-    cluster = Outages(model(b.service_task("work"), each), partitions=1)
-    for _ in range(20):
-        cluster.publish("A", KEY, ttl=60)
-    cluster.start(1, {"id": KEY})
-
-    cluster.do(1, "complete_job", *cluster.leaders[1].state.ready_jobs["work"])
-    cluster.run(2)
-
-    assert len(cluster.leaders[1].state.ready_jobs["handle"]) == 20
-    assert "work" in cluster.path
-
-
 @pytest.mark.parametrize("has_job", [False, True], ids=["all handlers end at once", "the last handler waits"])
 def test_a_process_ends_after_the_last_handler_of_its_backlog(has_job):
     steps = b.exclusive("check"), b.when("=waits"), b.service_task("handle"), ["check", b.when("=not(waits)"), b.end()]

@@ -1,0 +1,211 @@
+"""What ends a non-interrupting event's wait does not cut off its earlier messages, on whichever partition they are."""
+
+import pytest
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.instances import Incident
+from flowplane_engine.core.waits import backlogs
+from tests.core.partitions import key_at
+from tests.core.waits.races import GO, HOME, KEY, A, Outages, model
+from tests.languages.bpmn import build as b
+
+AWAY = 2
+PLACES = [(1, 1), (3, HOME), (3, AWAY)]
+WORK = b.service_task("work")
+ON_BOUNDARY = [b.boundary("each", "work", A, interrupting=False), b.end("handled")]
+IN_SUBPROCESS = [b.event_subprocess("each", b.start("got", A, interrupting=False), b.end("handled"))]
+MODELS = {
+    "a boundary event": model(WORK, ON_BOUNDARY),
+    "an event subprocess": model(WORK, IN_SUBPROCESS),
+    "a branch that a terminate event ends": model(
+        b.parallel("fork"),
+        WORK,
+        b.end("stop", b.terminate()),
+        ["fork", b.service_task("other")],
+        [b.boundary("each", "other", A, interrupting=False), b.end("handled")],
+    ),
+}
+
+
+@pytest.fixture(autouse=True)
+def small_portions(monkeypatch):
+    monkeypatch.setattr(backlogs, "MESSAGES_AT_ONCE", 6)
+
+
+def start_behind_backlog(file, partitions, partition, **variables):
+    cluster = Outages(file, partitions=partitions)
+    for _ in range(20):
+        cluster.publish("A", KEY, ttl=60)
+    cluster.start(partition, {"id": KEY, **variables})
+    return cluster
+
+
+def deliver_first_portion(cluster, partition):
+    if partition != HOME:
+        cluster.carry(partition, HOME)
+        cluster.carry(HOME, partition)
+
+
+def find_work(cluster, partition):
+    (key,) = cluster.leaders[partition].state.ready_jobs["work"]
+    return key
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+@pytest.mark.parametrize("name", MODELS)
+@pytest.mark.parametrize("has_first_portion", [False, True])
+def test_a_result_waits_for_the_messages_that_were_buffered_before_it(name, partitions, partition, has_first_portion):
+    cluster = start_behind_backlog(MODELS[name], partitions, partition)
+    if has_first_portion:
+        deliver_first_portion(cluster, partition)
+
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+    cluster.run()
+
+    assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize("lost", [HOME, AWAY])
+def test_a_new_leader_lets_the_result_wait_too(lost):
+    cluster = start_behind_backlog(MODELS["a boundary event"], 3, AWAY)
+    deliver_first_portion(cluster, AWAY)
+    cluster.crash(lost)
+
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.crash(lost)
+    cluster.run(2)
+
+    assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_result_does_not_wait_for_the_messages_that_follow_it(partitions, partition):
+    cluster = start_behind_backlog(MODELS["a boundary event"], partitions, partition)
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+    cluster.now += 10
+    for _ in range(20):
+        cluster.publish("A", KEY, ttl=60)
+
+    cluster.run(2)
+
+    assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_result_that_has_waited_for_one_backlog_also_waits_for_its_scopes(partitions, partition):
+    few = [b.boundary("few", "work", b.message("B", "=id"), interrupting=False), b.end("noted")]
+    cluster = Outages(model(WORK, few, IN_SUBPROCESS), partitions=partitions)
+    for name in "B" * 8 + "A" * 40:
+        cluster.publish(name, KEY, ttl=60)
+    cluster.start(partition, {"id": KEY})
+
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+    cluster.run(2)
+
+    assert cluster.path.count("noted") == 8
+    assert cluster.path.count("handled") == 40
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_result_waits_for_the_messages_that_have_queued_during_a_stop(partitions, partition):
+    handle = b.service_task("handle", inputs={"copy": "=text"})
+    cluster = Outages(model(WORK, [b.boundary("each", "work", A, interrupting=False), handle]), partitions=partitions)
+    cluster.do(1, "set_limits", {"instance_megabytes": 1})
+    cluster.start(partition, {"id": KEY, "text": "x" * 250_000})
+    for _ in range(25):
+        cluster.run(1)
+        cluster.publish("A", KEY, ttl=600)
+    cluster.do(1, "set_limits", {"instance_megabytes": 0})
+    cluster.run(1)
+    state = cluster.leaders[partition].state
+    (stop,) = (it for it in state.waits.values() if isinstance(it, Incident))
+    cluster.do(partition, "resolve_incident", stop.key)
+
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+    cluster.run(3)
+
+    assert len(state.ready_jobs["handle"]) == 25
+    assert "work" in cluster.path
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+@pytest.mark.parametrize("is_signal", [False, True], ids=["a message with another key", "a signal"])
+def test_an_event_waits_for_the_messages_that_were_buffered_before_it(partitions, partition, is_signal):
+    event = GO if is_signal else b.message("B", "=other")
+    ending = [b.boundary("ending", "work", event), b.end("ended")]
+    other_key = key_at(partition, partitions, skip=1)
+    cluster = start_behind_backlog(model(WORK, ON_BOUNDARY, ending), partitions, partition, other=other_key)
+    deliver_first_portion(cluster, partition)
+    cluster.now += 10
+
+    if is_signal:
+        cluster.do(partition, "broadcast_signal", "go")
+    else:
+        cluster.publish("B", other_key)
+    cluster.run()
+
+    assert cluster.path.count("handled") == 20
+    assert "ended" in cluster.path
+
+
+FAILING = model(WORK, ON_BOUNDARY, [b.boundary("failed", "work", b.error("declined")), b.end("ended")])
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_bpmn_error_is_refused_while_earlier_messages_are_on_their_way(partitions, partition):
+    cluster = start_behind_backlog(FAILING, partitions, partition)
+    deliver_first_portion(cluster, partition)
+
+    with pytest.raises(CommandRejected, match="Try again later") as refusal:
+        cluster.do(partition, "throw_error", find_work(cluster, partition), "declined")
+
+    assert refusal.value.code is RejectionCode.NO_ROOM
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_bpmn_error_is_accepted_once_they_have_arrived(partitions, partition):
+    cluster = start_behind_backlog(FAILING, partitions, partition)
+    cluster.run()
+
+    cluster.do(partition, "throw_error", find_work(cluster, partition), "declined")
+
+    assert cluster.path.count("handled") == 20
+    assert "ended" in cluster.path
+
+
+@pytest.mark.parametrize("name", MODELS)
+def test_a_result_takes_effect_at_once_when_no_message_is_on_its_way(name):
+    cluster = Outages(MODELS[name])
+    cluster.start(AWAY, {"id": KEY})
+    cluster.run()
+
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+
+    assert cluster.path[-1] == "process"
+
+
+def test_a_result_gives_up_on_an_unreachable_partition_after_five_seconds():
+    cluster = Outages(MODELS["a boundary event"])
+    cluster.down = {HOME}
+    cluster.start(AWAY, {"id": KEY})
+
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(6)
+
+    assert cluster.path[-1] == "process"
+
+
+def test_later_results_do_not_wait_for_that_partition_at_all():
+    cluster = Outages(MODELS["a boundary event"])
+    cluster.down = {HOME}
+    cluster.start(AWAY, {"id": KEY})
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(6)
+    cluster.start(AWAY, {"id": KEY})
+
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+
+    assert cluster.path.count("process") == 2
