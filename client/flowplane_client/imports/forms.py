@@ -9,12 +9,11 @@ from __future__ import annotations
 import json
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from hashlib import sha256
 from itertools import count, islice
 from typing import NamedTuple
-from xml.parsers import expat
 
 from flowplane_client.errors import FlowplaneError, NotFound
 from flowplane_client.imports.application import Application
@@ -42,7 +41,6 @@ class FormNumbers:
         self._versions: defaultdict[str, list[_Version]] = defaultdict(list)
         # For each form and number, a definition that is bound to it.
         self._bound: defaultdict[str, dict[str, str]] = defaultdict(dict)
-        self._bound_by_others: defaultdict[str, dict[str, str]] = defaultdict(dict)
         self._definition_ids: set[str] = set()
         self._numbers: dict[str, int] = {}
 
@@ -61,16 +59,6 @@ class FormNumbers:
                     self._bound[form_id][number] = definition_ids[0]
                     self._definition_ids.update(definition_ids)
 
-    def note_other_bindings(self, form_ids: Collection[str]) -> None:
-        """Note the bindings of the tenant's other processes to these forms, which no later import renumbers."""
-        rows = filter(self._application.is_of_tenant, self._application.other_processes.values())
-        for row in rows if form_ids else ():
-            xml = self._source.read(join_path("process-definition", row["id"], "xml"))["bpmn20Xml"]
-            for form_id, number in _read_bindings(xml):
-                if form_id in form_ids:
-                    self._bound_by_others[form_id][number] = row["id"]
-                    self._definition_ids.add(row["id"])
-
     def list_files(self) -> dict[str, list[Json]]:
         """Return the files of each form, the oldest first."""
         return {form_id: [it.resource for it in versions] for form_id, versions in self._versions.items() if versions}
@@ -79,7 +67,7 @@ class FormNumbers:
         """Correct the counted numbers, and report each form whose bindings could select a wrong version."""
         given = self._application.form_versions
         shown = self._read_shown()
-        for form_id in sorted({*self._bound, *self._bound_by_others, *given}):
+        for form_id in sorted({*self._bound, *given}):
             versions = self._versions[form_id]
             digests = [version.digest for version in versions]
             if form_id in given:
@@ -92,16 +80,26 @@ class FormNumbers:
                 report.problems.append(f"{problem} {_STAGE_ANEW}" if is_open else problem)
             else:
                 self._numbers.update(zip((version.resource["id"] for version in versions), numbers, strict=True))
+                self._warn_of_missing(form_id, numbers, report)
 
-    def list_bound_forms(self) -> Iterator[tuple[str, list[tuple[Json, bool]]]]:
-        """Yield each bound form with its files, and with whether a binding can select that file."""
-        for form_id, wanted in self._bound.items():
-            resources = (version.resource for version in self._versions[form_id])
-            yield form_id, [(it, COMPUTED in wanted or str(self._numbers[it["id"]]) in wanted) for it in resources]
+    def list_selectable(self, form_id: str) -> list[Json]:
+        """Return the files of a form that a binding to a number can select."""
+        wanted = self._bound.get(form_id, {})
+        resources = (version.resource for version in self._versions[form_id])
+        return [it for it in resources if COMPUTED in wanted or str(self._numbers[it["id"]]) in wanted]
+
+    def _warn_of_missing(self, form_id: str, numbers: list[int], report: Report) -> None:
+        for number, definition_id in self._bound.get(form_id, {}).items():
+            if number != COMPUTED and int(number) not in numbers:
+                message = (
+                    f"The source has no version {number} of the form “{form_id}”. "
+                    "If the cluster has one, the tasks that are bound to it will show that."
+                )
+                report.warn(message, definition_id)
 
     def _check_known(self, form_id: str, digests: list[bytes], shown: Shown, *, does_fit: bool) -> str:
         total = len(digests)
-        bound = self._bound_by_others[form_id] | self._bound.get(form_id, {})
+        bound = self._bound.get(form_id, {})
         unknown = bound.keys() - set(map(str, shown if does_fit else ()))
         if not unknown or not total:
             return ""
@@ -141,7 +139,7 @@ class FormNumbers:
             # The source fails here without a plain start event, or for a computed number. The number stays unknown.
             with suppress(FlowplaneError):
                 yield self._source.read(f"{path}/startForm").get("camundaFormRef"), f"{path}/deployed-start-form"
-            # It cannot list a task whose expression gives a number instead of a text, which may be another import's.
+            # It cannot list a task whose expression gives a number instead of a text.
             with suppress(FlowplaneError):
                 for task in self._source.list_rows("task", processDefinitionId=definition_id):
                     yield task.get("camundaFormRef"), join_path("task", task["id"], "deployed-form")
@@ -185,23 +183,6 @@ def _check_given(form_id: str, numbers: list[int], digests: list[bytes], shown: 
                 "Take the numbers from its table ACT_RE_CAMFORMDEF."
             )
     return ""
-
-
-def _read_bindings(xml: str) -> list[tuple[str, str]]:
-    """Return the forms and numbers to which a model is bound. The cluster cannot tell, as it may refuse the model."""
-    bindings = []
-
-    def note(_tag: str, attributes: dict[str, str]) -> None:
-        settings = {name.rpartition(":")[2]: value.strip() for name, value in attributes.items()}
-        if settings.get("formRefBinding") == "version" and (number := settings.get("formRefVersion")):
-            bindings.append((settings.get("formRef", ""), number if number.isdecimal() else COMPUTED))
-
-    parser = expat.ParserCreate()
-    parser.StartElementHandler = note
-    # The source decodes each file as UTF-8, and another application's garbled model must not stop this import.
-    with suppress(expat.ExpatError):
-        parser.Parse(xml)
-    return bindings
 
 
 def _read_id(content: bytes) -> str:

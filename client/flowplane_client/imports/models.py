@@ -143,53 +143,42 @@ class Models:
         return [it for it in order if it not in foreign or self._has_forms(it)]
 
     def _has_forms(self, deployment_id: str) -> bool:
-        """A task may link the form of any deployment, and a later import could not put it in its place."""
+        """A task may link the form of any deployment."""
         return any(map(_is_form, self._source.read(join_path("deployment", deployment_id, "resources"))))
 
     def _check_forms(self, target: Target, outcomes: dict[tuple[str, str], Json], report: Report) -> None:
-        """Settle the forms' numbers, and name each form whose latest version differs between the engines."""
-        done = set(target.progress["deployment_ids"])
-        forms = self._forms.list_files()
-
-        def has(resource: Json, flag: str) -> bool:
-            return bool(outcomes.get((resource["deploymentId"], resource["name"]), {}).get(flag))
-
-        pending = {form_id: [it for it in files if it["deploymentId"] not in done] for form_id, files in forms.items()}
-        new_ids = {form_id for form_id, files in pending.items() if not all(has(it, "is_known") for it in files)}
-        self._forms.note_other_bindings(new_ids)
+        """Settle the forms' numbers, and report where the cluster's versions differ from the source's."""
         self._forms.settle(report, is_open=target.phase is not None)
-        self._check_form_numbers(target, report)
-        for form_id, files in forms.items():
-            if not has(files[-1], "differs_from_latest"):
+        done = set(target.progress["deployment_ids"])
+        for form_id, files in self._forms.list_files().items():
+            last = outcomes.get((files[-1]["deploymentId"], files[-1]["name"]), {})
+            selectable = self._forms.list_selectable(form_id)
+            if not selectable and not last.get("differs_from_latest"):
                 continue
-            # The settled numbers decide what is known. Once one version is added, all later ones follow it.
-            differing = (it for it in pending[form_id] if has(it, "differs_from_latest"))
-            if all(self._try_form(target, it)["is_known"] for it in differing):
-                effect = "It stays the latest. To use the source's, deploy that after the import."
-            else:
-                effect = "The source's becomes the latest. To keep the cluster's, deploy it again after the import."
-            difference = f"The cluster's latest version of the form “{form_id}” differs from the source's."
-            report.warn(f"{difference} {effect}", files[-1]["name"])
+            # The settled numbers decide what is known.
+            tried = {it["id"]: self._try_form(target, it) for it in files}
+            adds_version = any(it["deploymentId"] not in done and not tried[it["id"]]["is_known"] for it in files)
+            has_own_latest = bool(last.get("has_own_latest"))
+            if last.get("differs_from_latest"):
+                becomes_latest = adds_version and not has_own_latest
+                report.warn(_describe_latest(form_id, becomes_latest=becomes_latest), files[-1]["name"])
+            # The cluster's own version gets a new number after each one that is added.
+            may_shift = (adds_version and has_own_latest) or any(it["is_number_taken"] for it in tried.values())
+            if any(it["deploymentId"] in done and not tried[it["id"]]["is_known"] for it in selectable):
+                problem = f"The open import has brought the form “{form_id}” with other numbers than a process needs."
+                report.problems.append(f"{problem} Abort, and import again.")
+            elif selectable and may_shift:
+                message = (
+                    f"The form “{form_id}” gets other numbers in the cluster. The imported processes keep their "
+                    "versions, but formRefVersion in a model that you deploy later must use the cluster's numbers."
+                )
+                report.warn(message, files[-1]["name"])
 
     def _try_form(self, target: Target, resource: Json) -> Json:
         body = {"id": resource["deploymentId"], "tenant_id": self._application.tenant_id or None}
         body["files"] = [self._read_file(resource)]
         outcome: Json = target.send("import_deployment", body, is_dry_run=True)["items"][0]
         return outcome
-
-    def _check_form_numbers(self, target: Target, report: Report) -> None:
-        """Report the bound forms that cannot keep their numbers. A new version that loses its own shifts the next."""
-        done = set(target.progress["deployment_ids"])
-        for form_id, files in self._forms.list_bound_forms():
-            for resource, is_selected in files:
-                file = self._try_form(target, resource)
-                is_new = not file["is_known"] and resource["deploymentId"] not in done
-                if file["is_number_taken"] and (is_selected or is_new):
-                    report.problems.append(
-                        f"A process is bound to a number of the form “{form_id}”, but the cluster has numbered its "
-                        "versions differently. Delete them there, or use another cluster."
-                    )
-                    break
 
     def _read_deployment(self, deployment_id: str, report: Report) -> Json:
         deployment = self._deployments[deployment_id]
@@ -279,6 +268,14 @@ class Models:
                     f"It stays in the source, and may use “{name}” too. No message or signal reaches both engines."
                 )
                 report.warn(message, other["id"] + (f" of the tenant {other['tenantId']}" if other["tenantId"] else ""))
+
+
+def _describe_latest(form_id: str, *, becomes_latest: bool) -> str:
+    if becomes_latest:
+        effect = "The source's becomes the latest. To keep the cluster's, deploy it again after the import."
+    else:
+        effect = "It stays the latest. To use the source's, deploy that after the import."
+    return f"The cluster's latest version of the form “{form_id}” differs from the source's. {effect}"
 
 
 def _is_form(resource: Json) -> bool:

@@ -225,13 +225,12 @@ class Deployments:
         return _content_of(latest) == _content_of(model) and is_camunda7(latest) == is_camunda7(model)
 
     def _install_resource(self, name: str, model: DecisionFile | Form, former: dict[str, tuple[int, str]]) -> None:
-        """`former` has the number and the id that each imported decision or form had."""
+        """`former` has the number and the id that each imported decision had."""
         next_version = self._state.catalogue.next_version
         key = self._state.next_key()
         resource: AddResource
         if isinstance(model, Form):
-            version = former[model.id][0] if former else next_version(ResourceKind.FORM, model.id)
-            resource = AddForm(key, version, model.content, model.id)
+            resource = AddForm(key, next_version(ResourceKind.FORM, model.id), model.content, model.id)
         else:
             decisions = {
                 decision.id: (key + index, next_version(ResourceKind.DECISION, decision.id))
@@ -249,6 +248,9 @@ class Deployments:
                 is_camunda7=model.is_camunda7,
                 former_ids=former_ids,
             )
+        self._add_everywhere(resource)
+
+    def _add_everywhere(self, resource: AddResource) -> None:
         self.add_resource(resource)
         self._tokens.send(ALL_OTHERS, resource)
 

@@ -333,10 +333,25 @@ def _require_key(state: State, element: Element, kind: ResourceKind, target: str
     raise CannotContinue(reason, f"No {kind} with the id {target!r} {lack}.")
 
 
+def find_imported_form(state: State, form_id: str, source_version: int, process_key: int) -> int:
+    """Return the key of the version that an imported process means by a number, or 0.
+
+    A later import may come from another source, so its numbers do not count.
+    """
+    keys = state.catalogue.list_keys(ResourceKind.FORM, form_id)
+    for key in sorted(keys.values(), reverse=True):
+        form = state.resources.forms[str(key)]
+        if 0 < form.source_version == source_version and form.imported_after < process_key:
+            return key
+    return keys.get(source_version, 0)
+
+
 def _find_key(state: State, process: Process, kind: ResourceKind, target: str, choice: _Choice) -> int:
     keys = state.catalogue.list_keys(kind, target)
     if choice is None:
         return keys.get(process.bound.get(name_target(kind, target), 0), 0)
+    if isinstance(choice, int) and kind is ResourceKind.FORM and process.former_id:
+        return find_imported_form(state, target, choice, process.key)
     if isinstance(choice, int):
         return keys.get(choice, 0)
     if not choice:

@@ -12,6 +12,7 @@ from flowplane_engine.core.commands.deployment_records import DeploymentDetails,
 from flowplane_engine.core.commands.deployments import Deployed, Deployments, Model
 from flowplane_engine.core.flow.bindings import list_called_ids, list_numbered, list_targets, name_target
 from flowplane_engine.core.flow.former_ids import check_former_id
+from flowplane_engine.core.imports import forms
 from flowplane_engine.core.imports.documents import CannotMove, read_time
 from flowplane_engine.core.imports.status import require_phase
 from flowplane_engine.core.imports.timers import restore_schedule
@@ -79,6 +80,7 @@ class FileOutcome(msgspec.Struct):
     is_known: bool = False
     is_number_taken: bool = False
     differs_from_latest: bool = False
+    has_own_latest: bool = False
 
 
 class _Version(msgspec.Struct):
@@ -106,11 +108,21 @@ class ImportedModels(Deployments):
         if deployment.id in state.import_ledger.deployments:
             return outcomes
         last_key = state.last_key
-        deployed = [self._add_version(version) for version in versions if not version.known_key]
+        new = [version for version in versions if not version.known_key]
+        own_forms = {
+            it.file_name: forms.find_own_latest(state, it.model.id) for it in new if isinstance(it.model, Form)
+        }
+        deployed = [self._add_version(version) for version in new]
         keys = [item.model.key for item in deployed]
         if deployed or (details.other_files and not versions):
             record = record_deployment(self._tokens, details, deployed, state.format)
             keys += [record.key] if record.key > last_key else []
+        for file_name, own in own_forms.items():
+            if own is not None:
+                copy = forms.make_copy(state, own)
+                self._add_everywhere(copy)
+                deployed.append(Deployed(copy, file_name, is_new=True))
+                keys.append(copy.key)
         log_deployment(self._tokens, author, deployed)
         self._tokens.emit(DeploymentImported(deployment.id, keys))
         return outcomes
@@ -143,9 +155,10 @@ class ImportedModels(Deployments):
         outcomes = {file.name: FileOutcome(file.name) for file in source.files}
         versions: list[_Version] = []
         other_files = []
+        is_imported = source.id in self._state.import_ledger.deployments
         for file in source.files:
             try:
-                read = self._read_file(file, checks_order=True)
+                read = self._read_file(file, checks_order=True, is_imported=is_imported)
                 for version in read:
                     self._check_version(version, source.start_timers, outcomes[file.name])
             except CommandRejected as rejection:
@@ -157,6 +170,7 @@ class ImportedModels(Deployments):
             if not read:
                 other_files.append((file.name, file.content))
                 if file.form_version:
+                    outcomes[file.name].is_known = is_imported
                     outcomes[file.name].warnings.append("It is no valid form, so a formRef will not find this version.")
         while unbound := self._bind(versions):
             outcomes[unbound.resource_name].refusal = unbound.problem
@@ -165,7 +179,7 @@ class ImportedModels(Deployments):
         check_record(self._tokens, details, self._tokens.host.find_common_format())
         return list(outcomes.values()), versions, details
 
-    def _read_file(self, file: SourceFile, *, checks_order: bool) -> list[_Version]:
+    def _read_file(self, file: SourceFile, *, checks_order: bool, is_imported: bool = False) -> list[_Version]:
         if not file.definitions and not file.name.endswith(".form"):
             return []
         try:
@@ -179,9 +193,8 @@ class ImportedModels(Deployments):
         versions = []
         for model in models:
             if isinstance(model, Form):
-                versions.append(
-                    _Version(file.name, model, [], self._find_form(model, file.form_version), file.form_version)
-                )
+                known_key = forms.find_known_form(self._state, model, file.form_version, is_imported=is_imported)
+                versions.append(_Version(file.name, model, [], known_key, file.form_version))
             elif own := [wanted.pop(name) for name in _list_names(model) if name in wanted]:
                 known_key = min(self._find_definition(it, file.content) for it in own) if checks_order else 0
                 versions.append(_Version(file.name, model, own, known_key))
@@ -217,34 +230,20 @@ class ImportedModels(Deployments):
     def _has_number(self, definition: Definition) -> bool:
         return definition.version in self._state.catalogue.list_keys(ResourceKind(definition.kind), definition.key)
 
-    def _list_equal_forms(self, form: Form) -> dict[int, int]:
-        """Return the keys of the versions with this content, by their numbers."""
-        keys = self._state.catalogue.list_keys(ResourceKind.FORM, form.id)
-        return {number: key for number, key in keys.items() if self._read_content(key) == form.content}
-
-    def _find_form(self, form: Form, number: int) -> int:
-        """Return the key of an equal form from before the import, unless the import has added a version since.
-
-        The source counts even an unchanged form in each deployment, so one with a new number is a new version.
-        """
-        status = self._state.controls.current_import
-        latest_key = self._state.catalogue.find_latest(ResourceKind.FORM, form.id)
-        if self._number_form(form, number) == number or (status is not None and latest_key > status.last_key):
-            return 0
-        equal = self._list_equal_forms(form)
-        return equal.get(number) or max(equal.values(), default=0)
-
-    def _number_form(self, form: Form, wanted: int) -> int:
-        """The versions that an aborted import has deleted must not shift the numbers of the next one."""
-        return max(wanted, max(self._state.catalogue.list_keys(ResourceKind.FORM, form.id), default=0) + 1)
+    def _find_form_number(self, version: _Version) -> int:
+        """Return the number that a form has in the cluster, or would get now."""
+        if version.known_key:
+            return self._state.catalogue.identify(version.known_key)[1]
+        return forms.choose_number(self._state, version.model.id, version.form_version)
 
     def _check_version(self, version: _Version, timers: list[StartTimer], outcome: FileOutcome) -> None:
         model = version.model
         outcome.warnings += [warning.message for warning in model.warnings]
-        if isinstance(model, Form) and (number := version.form_version):
-            outcome.is_number_taken = number not in (self._number_form(model, number), *self._list_equal_forms(model))
-            latest_key = self._state.catalogue.find_latest(ResourceKind.FORM, model.id)
-            outcome.differs_from_latest = bool(latest_key) and self._read_content(latest_key) != model.content
+        if isinstance(model, Form) and version.form_version:
+            latest = self._state.resources.latest_forms.get(model.id)
+            outcome.is_number_taken = self._find_form_number(version) != version.form_version
+            outcome.differs_from_latest = latest is not None and latest.content != model.content
+            outcome.has_own_latest = forms.find_own_latest(self._state, model.id) is not None
         if not isinstance(model, Process):
             return
         self._plan_start_events(version.file_name, model, only=(EventType.MESSAGE, EventType.SIGNAL))
@@ -257,15 +256,11 @@ class ImportedModels(Deployments):
 
     def _bind(self, versions: list[_Version]) -> ElementRejected | None:
         """Bind the processes to the versions of their deployment, and return the first failure."""
-        catalogue = self._state.catalogue
         numbers: dict[str, int] = {}
         for version in versions:
             numbers |= {name_target(ResourceKind(it.kind), it.key): it.version for it in version.definitions}
-            if isinstance(form := version.model, Form):
-                known = catalogue.identify(version.known_key)[1] if version.known_key else 0
-                numbers[name_target(ResourceKind.FORM, form.id)] = known or self._number_form(
-                    form, version.form_version
-                )
+            if isinstance(version.model, Form):
+                numbers[name_target(ResourceKind.FORM, version.model.id)] = self._find_form_number(version)
         for version in versions:
             if isinstance(process := version.model, Process):
                 try:
@@ -278,8 +273,8 @@ class ImportedModels(Deployments):
         model = version.model
         former = {definition.key: (definition.version, definition.id) for definition in version.definitions}
         if isinstance(model, Form):
-            former[model.id] = self._number_form(model, version.form_version), ""
-        if isinstance(model, Process):
+            self._add_everywhere(forms.make_imported_form(self._state, model, version.form_version))
+        elif isinstance(model, Process):
             self._install(version.file_name, model, [], former[model.id])
         else:
             self._install_resource(version.file_name, model, former)

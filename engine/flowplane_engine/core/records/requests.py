@@ -127,12 +127,19 @@ class AddDecisions(_Request, tag=7):
 
 
 class AddForm(_Request, tag=8):
-    """The first partition has deployed a form."""
+    """The first partition has deployed a form.
+
+    Attributes:
+        source_version: its number in Camunda 7 if an import has brought it, or else 0.
+        imported_after: the last key before that import.
+    """
 
     key: int
     version: int
     content: bytes
     form_id: str
+    source_version: int = 0
+    imported_after: int = 0
 
 
 class Pause(msgspec.Struct, array_like=True, frozen=True, gc=False):

@@ -131,6 +131,7 @@ class ImportedFile(TypedDict):
     is_known: Annotated[bool, about("The cluster had its versions before this request.")]
     is_number_taken: Annotated[bool, about("Other versions in the cluster are in the way of its number.")]
     differs_from_latest: Annotated[bool, about("It is a form whose latest version in the cluster has other content.")]
+    has_own_latest: Annotated[bool, about("It is a form whose latest version was deployed to the cluster, and stays.")]
 
 
 class ImportedFiles(TypedDict):

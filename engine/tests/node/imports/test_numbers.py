@@ -1,4 +1,4 @@
-"""A binding to a number selects the same file as in a real Camunda 7.24.0, or the import is refused."""
+"""A binding to a number selects the same file as in a real Camunda 7.24.0, whatever the cluster has already."""
 
 import json
 
@@ -19,9 +19,9 @@ def fill(number, kind="userTask"):
     return node(kind, "fill", c_formRef="check", c_formRefBinding="version", c_formRefVersion=number)
 
 
-def show_form(api):
+def show_form(api, key="process"):
     """Return the title of the form that a new instance shows, or None."""
-    (task,) = api.ids("task", processInstanceId=api.start("process"))
+    (task,) = api.ids("task", processInstanceId=api.start(key))
     response = api.send("GET", f"task/{task}/deployed-form")
     return None if response.status_code == 404 else response.json()["title"]
 
@@ -100,14 +100,36 @@ def test_wrong_numbers_are_refused(with_gap, given, code, text):
     assert text in str(with_gap.run("check", "--form-versions", given, code=code))
 
 
-def test_a_form_that_the_cluster_has_numbered_differently_is_refused(with_gap):
+def list_warnings(report, text):
+    return [it["message"] for it in report["warnings"] if text in it["message"]]
+
+
+@pytest.mark.parametrize(("number", "title"), [("1", "a"), ("3", "c"), ("${2 + 2}", "d")])
+def test_a_binding_finds_its_form_although_the_cluster_has_used_the_number(with_gap, number, title):
+    with_gap.theirs.deploy(line(fill(number)))
+    for own in "wxyz":
+        with_gap.ours.deploy_files(form(own))
+
+    with_gap.move("--form-versions", "check=1,3,4")
+
+    assert show_form(with_gap.ours) == title
+
+
+def test_the_dry_run_says_that_the_cluster_numbers_a_bound_form_differently(with_gap):
     with_gap.theirs.deploy(line(fill("3")))
-    for title in "xy":
-        with_gap.ours.deploy_files(form(title))
+    with_gap.ours.deploy_files(form("x"))
 
-    (problem,) = with_gap.run("check", "--form-versions", "check=1,3,4", code=6)["problems"]
+    report = with_gap.run("check", "--form-versions", "check=1,3,4")
 
-    assert "numbered its versions differently" in problem
+    assert len(list_warnings(report, "gets other numbers in the cluster")) == 1
+
+
+def test_the_dry_run_says_that_the_source_lacks_a_bound_version(with_gap):
+    with_gap.theirs.deploy(line(fill("2")))
+
+    report = with_gap.run("check", "--form-versions", "check=1,3,4")
+
+    assert len(list_warnings(report, "has no version 2 of the form")) == 1
 
 
 @pytest.mark.parametrize("order", [("process", "other"), ("other", "process")], ids="-".join)
@@ -133,8 +155,10 @@ def test_a_later_import_brings_a_form_that_was_changed_back(engines):
     engines.run("finish")
     engines.theirs.deploy_files(form("a"))
 
+    report = engines.run("check")
     engines.move()
 
+    assert len(list_warnings(report, "The source's becomes the latest")) == 1
     assert show_form(engines.ours) == "a"
 
 
@@ -190,38 +214,83 @@ def test_counted_numbers_are_not_suggested_once_a_gap_shows(with_gap, number):
     assert "check=1-3" not in problem
 
 
-def test_the_first_import_keeps_the_numbers_that_a_later_one_needs(with_gap):
-    with_gap.theirs.deploy(line(WAIT, process_id="other"))
-    with_gap.theirs.deploy(line(fill("3")))
-    instance = with_gap.theirs.start("process")
-    with_gap.run("stage", "--process", "other")
-    # The second application still runs, so the task that has told the number can end before the commit.
-    result_of(with_gap.theirs.send("DELETE", f"process-instance/{instance}"))
-    with_gap.run("commit")
+LATEST = node("userTask", "fill", c_formRef="check", c_formRefBinding="latest")
+
+
+def test_a_binding_that_is_added_after_a_first_import_finds_its_form(with_gap):
+    with_gap.theirs.deploy(line(LATEST, process_id="other"))
+    with_gap.move("--process", "other")
     with_gap.run("finish")
-
-    with_gap.move("--process", "process", "--form-versions", "check=1,3,4")
-
-    assert show_form(with_gap.ours) == "c"
-
-
-def test_the_first_import_asks_for_the_numbers_of_a_task_that_the_source_cannot_list(with_gap):
-    with_gap.theirs.deploy(line(WAIT, process_id="other"))
-    with_gap.theirs.deploy(line(fill("${3}")))
+    with_gap.theirs.deploy(line(fill("3")))
     with_gap.theirs.start("process")
 
-    (problem,) = with_gap.run("check", "--process", "other", code=6)["problems"]
+    with_gap.move("--process", "process")
 
-    assert "--form-versions" in problem
+    assert show_form(with_gap.ours) == "c"
+    assert show_form(with_gap.ours, "other") == "d"
 
 
-def test_the_first_import_asks_for_the_numbers_of_a_process_that_cannot_move_yet(with_gap):
+def test_a_later_import_leaves_the_numbers_of_an_earlier_one_alone(engines):
+    first = engines.theirs.deploy_files(form("a"))
+    engines.theirs.deploy(line(fill("1")))
+    engines.move("--form-versions", "check=1")
+    engines.run("finish")
+    # The source uses the number of its latest version again once that is deleted.
+    result_of(engines.theirs.send("DELETE", f"deployment/{first['id']}"))
+    engines.theirs.deploy_files(form("b"))
+    engines.theirs.deploy(line(fill("1"), process_id="other"))
+
+    engines.move("--process", "other", "--form-versions", "check=1")
+
+    assert show_form(engines.ours) == "a"
+    assert show_form(engines.ours, "other") == "b"
+
+
+@pytest.fixture
+def with_edit(engines):
+    """One application has moved, and its form was edited in the cluster. The other goes on deploying that form."""
+    engines.theirs.deploy_files(form("a") | {"a.bpmn": line(LATEST)})
+    engines.move("--process", "process")
+    engines.run("finish")
+    engines.ours.deploy_files(form("edited"))
+    for title in "aab":
+        engines.theirs.deploy_files(form(title) | {"a.bpmn": line(fill("4"), process_id="other")})
+    engines.theirs.start("other")
+    return engines
+
+
+def test_a_later_import_keeps_a_form_that_was_edited_in_the_cluster(with_edit):
+    with_edit.move("--process", "other")
+
+    assert show_form(with_edit.ours) == "edited"
+    assert show_form(with_edit.ours, "other") == "b"
+
+
+def test_that_form_also_stays_the_latest_while_the_import_is_open(with_edit):
+    with_edit.run("stage", "--process", "other")
+
+    assert show_form(with_edit.ours) == "edited"
+
+
+def test_an_abort_leaves_the_versions_of_that_form_as_they_were(with_edit):
+    before = with_edit.ours.ids("deployment")
+    with_edit.run("stage", "--process", "other")
+
+    with_edit.run("abort")
+
+    assert with_edit.ours.ids("deployment") == before
+    assert show_form(with_edit.ours) == "edited"
+
+
+def test_a_commit_stops_if_a_new_binding_disproves_the_staged_numbers(with_gap):
     with_gap.theirs.deploy(line(WAIT, process_id="other"))
-    with_gap.theirs.deploy(line(fill("3"), node("receiveTask", "refused")))
+    with_gap.run("stage")
+    with_gap.theirs.deploy(line(fill("3")))
+    with_gap.theirs.start("process")
 
-    (problem,) = with_gap.run("check", "--process", "other", code=6)["problems"]
+    (problem,) = with_gap.run("commit", code=6)["problems"]
 
-    assert "--form-versions" in problem
+    assert "with other numbers than a process needs" in problem
 
 
 def test_a_commit_that_needs_numbers_advises_to_stage_anew(with_gap):
@@ -237,8 +306,8 @@ def test_a_commit_that_needs_numbers_advises_to_stage_anew(with_gap):
 @pytest.mark.parametrize(
     ("in_cluster", "in_source", "effects", "latest"),
     [
-        ("ax", "aaa", ["The source's becomes the latest"], "a"),
-        ("abc", "xb", ["The source's becomes the latest"], "b"),
+        ("ax", "aaa", ["It stays the latest"], "x"),
+        ("abc", "xb", ["It stays the latest"], "c"),
         ("ax", "a", ["It stays the latest"], "x"),
         ("abc", "bcb", ["It stays the latest"], "c"),
         ("ab", "ab", [], "b"),
