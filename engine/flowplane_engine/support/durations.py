@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from bisect import bisect_left
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 BOUNDS: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, float("inf"))
-_CPU_PRECISION_SECONDS: Final = 0.001
+CPU_PRECISION_SECONDS: Final = 0.001
 
 
 class Durations:
@@ -25,28 +26,38 @@ class Durations:
         self.seconds += seconds
 
 
+@dataclass(slots=True)
+class IdleReading:
+    """The last value of `read_idle_clock`, which the stopwatches of one thread share."""
+
+    seconds: float = 0.0
+    read_at: float = float("-inf")
+
+
 class Stopwatch:
     """Measures this thread's CPU time to within a millisecond.
 
     Reading the CPU clock is a system call, which is too slow for every command. So shorter work counts by the clock.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, reading: IdleReading) -> None:
         self.started_at = 0.0
         self._idle_seconds = 0.0
-        self._idle_read_at = float("-inf")
+        self._reading = reading
 
     def start(self) -> None:
         """Begin a measurement."""
         self.started_at = time.monotonic()
-        if self.started_at - self._idle_read_at > _CPU_PRECISION_SECONDS:
-            self._idle_read_at = self.started_at
-            self._idle_seconds = read_idle_clock()
+        reading = self._reading
+        if self.started_at - reading.read_at > CPU_PRECISION_SECONDS:
+            reading.read_at = self.started_at
+            reading.seconds = read_idle_clock()
+        self._idle_seconds = reading.seconds
 
     def read_cpu_seconds(self) -> float:
         """Return the CPU time since `start`."""
         passed = time.monotonic() - self.started_at
-        if passed < _CPU_PRECISION_SECONDS:
+        if passed < CPU_PRECISION_SECONDS:
             return passed
         return max(passed - (read_idle_clock() - self._idle_seconds), 0.0)
 

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from flowplane_engine.support.durations import Stopwatch
+from flowplane_engine.support.durations import IdleReading, Stopwatch
 
 
 class Clocks:
@@ -29,7 +29,7 @@ def clocks(monkeypatch):
 
 
 def test_waiting_before_and_during_the_work_does_not_count(clocks):
-    stopwatch = Stopwatch()
+    stopwatch = Stopwatch(IdleReading())
     stopwatch.start()
     clocks.now += 5
 
@@ -41,7 +41,7 @@ def test_waiting_before_and_during_the_work_does_not_count(clocks):
 
 
 def test_short_pieces_of_work_share_one_reading(clocks):
-    stopwatch = Stopwatch()
+    stopwatch = Stopwatch(IdleReading())
     seconds = 0
 
     for _ in range(10):
@@ -50,4 +50,13 @@ def test_short_pieces_of_work_share_one_reading(clocks):
         seconds += stopwatch.read_cpu_seconds()
 
     assert seconds == pytest.approx(0.0005)
+    assert clocks.cpu_readings == 1
+
+
+def test_two_stopwatches_share_one_reading(clocks):
+    reading = IdleReading()
+    Stopwatch(reading).start()
+
+    Stopwatch(reading).start()
+
     assert clocks.cpu_readings == 1

@@ -40,6 +40,11 @@ def take_savepoint(tokens: Tokens) -> Savepoint:
     )
 
 
+def count_events(savepoint: Savepoint) -> int:
+    """Return how many events had been emitted at a savepoint."""
+    return savepoint[0]
+
+
 def contain(tokens: Tokens, error: Exception, savepoint: Savepoint, subject: str) -> bool:
     """Roll back a part of a run of steps, and report its failure. Return False if the error must reach the node."""
     report = tokens.report_failure

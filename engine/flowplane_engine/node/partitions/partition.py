@@ -17,6 +17,7 @@ from itertools import chain
 from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine, FinishedInstance
+from flowplane_engine.core.flow.savepoints import count_events
 from flowplane_engine.core.flow.tracing import Tracer
 from flowplane_engine.core.limits.cell_facts import FULL_OUTBOXES, CellFacts
 from flowplane_engine.core.limits.host import Host, StaticHost
@@ -139,7 +140,7 @@ class Partition:
         self.time_sharing = TimeSharing(
             min(capacity.memory_limit_bytes // _WAITING_SHARE or MAX_OPEN_BYTES, MAX_OPEN_BYTES)
         )
-        self._stopwatch = Stopwatch()
+        self._stopwatch = Stopwatch(self.time_sharing.idle_reading)
         self._slice_seconds = TURN_SECONDS
         self._clock = clock
         self._capacity = capacity
@@ -306,7 +307,6 @@ class Partition:
             self.memory_limits.refusal = "" if shortage is None else shortage.message
             self.memory_limits.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
         self.memory_limits.is_tight = self._capacity.is_tight
-        complete_events = len(engine.events)
         savepoint = engine.take_savepoint()
         written_bytes = engine.written_bytes
         self.counts.commands += 1
@@ -328,11 +328,12 @@ class Partition:
             # Such an error is not the fault of the item, which must therefore not be set aside.
             is_unreadable = isinstance(error.__cause__ or error, OSError)
             item = None if is_unreadable else detach_item(error)
-            self._failure = MemoryInvalid(complete_events, item)
+            self._failure = MemoryInvalid(count_events(savepoint), item)
             self._wake.set()
             raise StateUnreadable if is_unreadable else CommandFailed from None
         finally:
-            self._capacity.note_growth(engine.written_bytes - written_bytes)
+            if growth := engine.written_bytes - written_bytes:
+                self._capacity.note_growth(growth)
             if process_id := engine.take_process_id():
                 self.costs.add_command(self._stopwatch.read_cpu_seconds(), process_id)
 
@@ -374,6 +375,8 @@ class Partition:
         engine.take_over(self.memory_limits, self.host, self.cells)
         engine.contain_failures(self.report_failure)
         engine.limit_slices(self._is_slice_over)
+        # The node may have replaced `time_sharing`.
+        self._stopwatch = Stopwatch(self.time_sharing.idle_reading)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.errors import Overloaded
-from flowplane_engine.support.durations import Stopwatch
+from flowplane_engine.support.durations import CPU_PRECISION_SECONDS, IdleReading, Stopwatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -58,6 +58,7 @@ class TimeSharing:
     def __init__(self, max_bytes: int) -> None:
         """`max_bytes` bounds the requests that wait."""
         self.awaited_exchanges: list[Callable[[], bool]] = []
+        self.idle_reading = IdleReading()
         self._max_bytes = max_bytes
         self._waiting_bytes = 0
         self._queues: dict[Hashable, _Queue] = {}
@@ -65,7 +66,7 @@ class TimeSharing:
         self._costs: dict[Hashable, float] = {}
         self._fair_share = 0.0
         self._running: Hashable = None
-        self._stopwatch = Stopwatch()
+        self._stopwatch = Stopwatch(self.idle_reading)
         self._passed_seconds = 0.0
         self._used_seconds = 0.0
         self._surprise_seconds = 0.0
@@ -129,33 +130,37 @@ class TimeSharing:
                 del self._queues[kind]
 
     def _admit(self, kind: Hashable) -> bool:
-        self._count_time()
+        if self._running is not None:
+            self._count_time()
         if self._used_seconds >= TURN_SECONDS or (self._pause and self._estimate(kind) > self._cheap_seconds):
             return False
         self._running = kind
         self._stopwatch.start()
-        self._open_turn()
+        if not self._is_turn_open:
+            self._open_turn()
         return True
 
     def _estimate(self, kind: Hashable) -> float:
         return max(self._costs.get(kind, TURN_SECONDS / 2), _MIN_COST_SECONDS)
 
     def _count_time(self) -> None:
+        """Charge the running work. Most work is too short for the CPU clock, and counts by the time that has passed."""
         kind = self._running
-        if kind is not None:
-            self._running = None
-            passed = min(time.monotonic() - self._stopwatch.started_at, _MAX_COST_SECONDS)
+        self._running = None
+        passed = seconds = time.monotonic() - self._stopwatch.started_at
+        if passed >= CPU_PRECISION_SECONDS:
+            passed = min(passed, _MAX_COST_SECONDS)
             seconds = min(max(self._stopwatch.read_cpu_seconds(), _MIN_CHARGED_SHARE * passed), passed)
-            self._passed_seconds += passed
-            self._used_seconds += seconds
-            if kind not in self._costs and seconds >= TURN_SECONDS:
+            if seconds >= TURN_SECONDS and kind not in self._costs:
                 self._surprise_seconds = seconds
-            # One slow call is often chance, such as a garbage collection, so an estimate only grows by steps.
-            self._costs[kind] = min(seconds, 10 * self._costs.get(kind, seconds) + _MIN_COST_SECONDS)
-            if self._queues:
-                self._fair_share += seconds / len(self._queues)
-                if kind in self._queues:
-                    self._queues[kind].served_seconds += seconds
+        self._passed_seconds += passed
+        self._used_seconds += seconds
+        # One slow call is often chance, such as a garbage collection, so an estimate only grows by steps.
+        self._costs[kind] = min(seconds, 10 * self._costs.get(kind, seconds) + _MIN_COST_SECONDS)
+        if self._queues:
+            self._fair_share += seconds / len(self._queues)
+            if kind in self._queues:
+                self._queues[kind].served_seconds += seconds
 
     def _open_turn(self) -> None:
         if not self._is_turn_open:
@@ -163,7 +168,8 @@ class TimeSharing:
             asyncio.get_running_loop().call_soon(self._end_turn)
 
     def _end_turn(self) -> None:
-        self._count_time()
+        if self._running is not None:
+            self._count_time()
         if self._pause and self._surprise_seconds > self._cheap_seconds:
             # Work that seemed cheap has used up the pause.
             self._pause.cancel()
