@@ -40,6 +40,7 @@ _CART = (
 )
 _WORK = b.service_task("work", "=id")
 _WITHDRAWAL = [b.boundary("withdrawn", "work", _PAID), b.end("stopped")]
+_EACH_PAYMENT = [b.boundary("each", "receive", _PAID, interrupting=False), b.end("noted")]
 _MANY_STEPS = b.task("many", content=b.loop(f"=for i in 1..{MAX_STEPS // 2} return i", sequential=True))
 # Nobody does this job, so its deadline ends it after this long.
 JOB_SECONDS = 2
@@ -75,6 +76,7 @@ KINDS = {
     "postponed": ((b.start(), b.catch("first", _PAID), _MANY_STEPS, *_race(_SENT)[1:]), ["paid", "sent"]),
     "rested": (_RESTED, ["paid"]),
     "timed": (_TIMED, []),
+    "repeated": ((*_limit(b.receive_task("receive", _SENT)), _EACH_PAYMENT), ["paid", "paid", "sent"]),
 }
 # A pause would hide the jobs of the other kinds, or stop their work at any step. A call would be paused with "wait".
 PAUSABLE = KINDS.keys() - {"worked", "urged", "postponed", "rested", "wait"}
