@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import lru_cache
 from operator import itemgetter
 
-from flowplane_client.errors import NotFound
+from flowplane_client.errors import FlowplaneError, NotFound
 from flowplane_client.imports.source import Json, Source, join_path, split_into
 
 INSTANCES_AT_ONCE = 50
@@ -21,7 +21,6 @@ _COLLECTION = re.compile(r"java\.util\..*(List|Map|Set)")
 # Each list with its filter for several instances, and its member in a document.
 _LISTS = (
     ("variable-instance", "processInstanceIdIn", "variables"),
-    ("task", "processInstanceIdIn", "tasks"),
     ("external-task", "processInstanceIdIn", "externalTasks"),
     ("job", "processInstanceIds", "jobs"),
 )
@@ -55,16 +54,35 @@ class DocumentReader:
         }
         ids = list(documents)
         for path, member, name in _LISTS:
-            options = {"withCommentAttachmentInfo": True} if path == "task" else {}
-            for row in source.list_rows(path, {member: ids, **options}, deserializeValues=False):
+            for row in source.list_rows(path, {member: ids}, deserializeValues=False):
                 # A release that lacks a filter ignores it.
                 if row["processInstanceId"] in documents:
                     documents[row["processInstanceId"]][name].append(row)
+        self._add_tasks(documents)
         for past in source.list_rows("history/process-instance", {"processInstanceIds": ids}):
             documents[past["id"]]["startTime"] = past["startTime"]
         for it in source.find_instances(ids, withIncident=True):
             documents[it["id"]]["incidents"] = list(source.list_rows("incident", processInstanceId=it["id"]))
         return list(filter(None, source.map(self._complete, documents.values())))
+
+    def _add_tasks(self, documents: dict[str, Json]) -> None:
+        """The source fails for a whole list if one task's `formRefVersion` gives a number instead of a text."""
+        wanted = {"processInstanceIdIn": list(documents), "withCommentAttachmentInfo": True}
+        for document in documents.values():
+            document["tasks"] = []
+        try:
+            rows = list(self._source.list_rows("task", wanted))
+        except FlowplaneError as error:
+            if "cannot be cast" not in str(error):
+                raise
+            if len(documents) > 1:
+                self._source.map(self._add_tasks, ({key: it} for key, it in documents.items()))
+            else:
+                next(iter(documents.values()))["hasUnlistedTasks"] = True
+            return
+        for row in rows:
+            if row["processInstanceId"] in documents:
+                documents[row["processInstanceId"]]["tasks"].append(row)
 
     def _complete(self, document: Json) -> Json | None:
         try:

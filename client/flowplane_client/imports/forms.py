@@ -89,11 +89,12 @@ class FormNumbers:
         return [it for it in resources if COMPUTED in wanted or str(self._numbers[it["id"]]) in wanted]
 
     def _warn_of_missing(self, form_id: str, numbers: list[int], report: Report) -> None:
-        for number, definition_id in self._bound.get(form_id, {}).items():
-            if number != COMPUTED and int(number) not in numbers:
+        for choice, definition_id in self._bound.get(form_id, {}).items():
+            selectable = range(1, max(numbers, default=0)) if choice == COMPUTED else [int(choice)]
+            if missing := next((it for it in selectable if it not in numbers), None):
                 message = (
-                    f"The source has no version {number} of the form “{form_id}”. "
-                    "If the cluster has one, the tasks that are bound to it will show that."
+                    f"The source has no version {missing} of the form “{form_id}”. "
+                    "If the cluster has one, a task that asks for it will show that."
                 )
                 report.warn(message, definition_id)
 

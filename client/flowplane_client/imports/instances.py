@@ -83,6 +83,11 @@ class InstanceSender:
         for instance in walk_called(document):
             if instance.get("isIncomplete"):
                 return "It has changed while it was read. Stop the application, and try again."
+            if instance.get("hasUnlistedTasks"):
+                return (
+                    f"The source fails to list the tasks of {instance['id']}. "
+                    "If an expression in formRefVersion gives a number, store that value as a String."
+                )
             if not self._application.is_of_tenant(instance):
                 return f"The instance {instance['id']} has another tenant id than the imported definitions."
         return ""

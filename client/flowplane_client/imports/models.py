@@ -158,19 +158,21 @@ class Models:
             # The settled numbers decide what is known.
             tried = {it["id"]: self._try_form(target, it) for it in files}
             adds_version = any(it["deploymentId"] not in done and not tried[it["id"]]["is_known"] for it in files)
-            has_own_latest = bool(last.get("has_own_latest"))
             if last.get("differs_from_latest"):
-                becomes_latest = adds_version and not has_own_latest
+                becomes_latest = adds_version and not last["has_own_latest"]
                 report.warn(_describe_latest(form_id, becomes_latest=becomes_latest), files[-1]["name"])
-            # The cluster's own version gets a new number after each one that is added.
-            may_shift = (adds_version and has_own_latest) or any(it["is_number_taken"] for it in tried.values())
+            # A version that loses its number also shifts the later ones.
+            may_shift = (adds_version and last.get("has_own_latest")) or any(
+                it["is_number_taken"] for it in tried.values()
+            )
             if any(it["deploymentId"] in done and not tried[it["id"]]["is_known"] for it in selectable):
                 problem = f"The open import has brought the form “{form_id}” with other numbers than a process needs."
                 report.problems.append(f"{problem} Abort, and import again.")
             elif selectable and may_shift:
                 message = (
-                    f"The form “{form_id}” gets other numbers in the cluster. The imported processes keep their "
-                    "versions, but formRefVersion in a model that you deploy later must use the cluster's numbers."
+                    f"The form “{form_id}” may get other numbers in the cluster. The imported processes keep their "
+                    "versions. But formRefVersion means the cluster's numbers in each version of a process that is "
+                    "deployed later, also by your application at its start."
                 )
                 report.warn(message, files[-1]["name"])
 

@@ -333,17 +333,22 @@ def _require_key(state: State, element: Element, kind: ResourceKind, target: str
     raise CannotContinue(reason, f"No {kind} with the id {target!r} {lack}.")
 
 
-def find_imported_form(state: State, form_id: str, source_version: int, process_key: int) -> int:
-    """Return the key of the version that an imported process means by a number, or 0.
+def list_form_versions(state: State, form_id: str) -> list[AddForm]:
+    """Return the versions of a form, the oldest first."""
+    keys = state.catalogue.list_keys(ResourceKind.FORM, form_id).values()
+    return [state.resources.forms[str(key)] for key in sorted(keys)]
 
-    A later import may come from another source, so its numbers do not count.
-    """
-    keys = state.catalogue.list_keys(ResourceKind.FORM, form_id)
-    for key in sorted(keys.values(), reverse=True):
-        form = state.resources.forms[str(key)]
-        if 0 < form.source_version == source_version and form.imported_after < process_key:
-            return key
-    return keys.get(source_version, 0)
+
+def _find_imported_form(state: State, process: Process, form_id: str, number: int) -> int:
+    """Return the key of the version that an imported process means by a number, or 0."""
+    versions = list_form_versions(state, form_id)
+    imported = [it for it in versions if 0 < it.source_version == number]
+    # A later import may come from another source, so it only adds the numbers that the process has lacked.
+    if earlier := [it for it in imported if it.imported_after < process.key]:
+        return earlier[-1].key
+    if imported:
+        return imported[0].key
+    return next((it.key for it in versions if it.version == number and not it.source_version), 0)
 
 
 def _find_key(state: State, process: Process, kind: ResourceKind, target: str, choice: _Choice) -> int:
@@ -351,7 +356,7 @@ def _find_key(state: State, process: Process, kind: ResourceKind, target: str, c
     if choice is None:
         return keys.get(process.bound.get(name_target(kind, target), 0), 0)
     if isinstance(choice, int) and kind is ResourceKind.FORM and process.former_id:
-        return find_imported_form(state, target, choice, process.key)
+        return _find_imported_form(state, process, target, choice)
     if isinstance(choice, int):
         return keys.get(choice, 0)
     if not choice:

@@ -108,21 +108,11 @@ class ImportedModels(Deployments):
         if deployment.id in state.import_ledger.deployments:
             return outcomes
         last_key = state.last_key
-        new = [version for version in versions if not version.known_key]
-        own_forms = {
-            it.file_name: forms.find_own_latest(state, it.model.id) for it in new if isinstance(it.model, Form)
-        }
-        deployed = [self._add_version(version) for version in new]
+        deployed = [self._add_version(version) for version in versions if not version.known_key]
         keys = [item.model.key for item in deployed]
         if deployed or (details.other_files and not versions):
             record = record_deployment(self._tokens, details, deployed, state.format)
             keys += [record.key] if record.key > last_key else []
-        for file_name, own in own_forms.items():
-            if own is not None:
-                copy = forms.make_copy(state, own)
-                self._add_everywhere(copy)
-                deployed.append(Deployed(copy, file_name, is_new=True))
-                keys.append(copy.key)
         log_deployment(self._tokens, author, deployed)
         self._tokens.emit(DeploymentImported(deployment.id, keys))
         return outcomes
@@ -170,7 +160,8 @@ class ImportedModels(Deployments):
             if not read:
                 other_files.append((file.name, file.content))
                 if file.form_version:
-                    outcomes[file.name].is_known = is_imported
+                    # It has no version that the import could add.
+                    outcomes[file.name].is_known = True
                     outcomes[file.name].warnings.append("It is no valid form, so a formRef will not find this version.")
         while unbound := self._bind(versions):
             outcomes[unbound.resource_name].refusal = unbound.problem
@@ -241,9 +232,9 @@ class ImportedModels(Deployments):
         outcome.warnings += [warning.message for warning in model.warnings]
         if isinstance(model, Form) and version.form_version:
             latest = self._state.resources.latest_forms.get(model.id)
-            outcome.is_number_taken = self._find_form_number(version) != version.form_version
+            outcome.is_number_taken = forms.is_number_taken(self._state, model, version.form_version, version.known_key)
             outcome.differs_from_latest = latest is not None and latest.content != model.content
-            outcome.has_own_latest = forms.find_own_latest(self._state, model.id) is not None
+            outcome.has_own_latest = latest is not None and not latest.source_version
         if not isinstance(model, Process):
             return
         self._plan_start_events(version.file_name, model, only=(EventType.MESSAGE, EventType.SIGNAL))
@@ -271,10 +262,12 @@ class ImportedModels(Deployments):
 
     def _add_version(self, version: _Version) -> Deployed:
         model = version.model
-        former = {definition.key: (definition.version, definition.id) for definition in version.definitions}
         if isinstance(model, Form):
-            self._add_everywhere(forms.make_imported_form(self._state, model, version.form_version))
-        elif isinstance(model, Process):
+            form = forms.make_imported_form(self._state, model, version.form_version)
+            self._add_everywhere(form)
+            return Deployed(form, version.file_name, is_new=True)
+        former = {definition.key: (definition.version, definition.id) for definition in version.definitions}
+        if isinstance(model, Process):
             self._install(version.file_name, model, [], former[model.id])
         else:
             self._install_resource(version.file_name, model, former)

@@ -18,11 +18,14 @@ class VersionCatalogue:
 
     Attributes:
         deployed, deleted: what each key holds or held.
+        imported_forms: the keys of the forms that an import has brought. One is the latest version only while the
+            cluster has no version of its own, because an import must not undo what somebody has edited here.
     """
 
     def __init__(self) -> None:
         self.deployed: dict[int, list[VersionName]] = {}
         self.deleted: dict[int, list[VersionName]] = {}
+        self.imported_forms: set[int] = set()
         self._keys: dict[tuple[ResourceKind, str], dict[int, int]] = {}
         self._highest: dict[tuple[ResourceKind, str], int] = {}
 
@@ -36,6 +39,7 @@ class VersionCatalogue:
     def delete(self, key: int) -> None:
         """Mark the versions under a key as deleted. Only an import uses their numbers again."""
         self.deleted[key] = self.deployed.pop(key)
+        self.imported_forms.discard(key)
         for kind, model_id, version in self.deleted[key]:
             # A salvaged first partition may have given out a number twice.
             if (keys := self._keys[kind, model_id]).get(version) == key:
@@ -71,7 +75,12 @@ class VersionCatalogue:
 
     def find_latest(self, kind: ResourceKind, model_id: str, without: int = 0) -> int:
         """Return the key of the latest version, ignoring the key `without`, or 0."""
-        return max((key for key in self.list_keys(kind, model_id).values() if key != without), default=0)
+        keys = (key for key in self.list_keys(kind, model_id).values() if key != without)
+        return max(keys, key=self.rank, default=0)
+
+    def rank(self, key: int) -> tuple[bool, int]:
+        """Return what is highest for the latest version."""
+        return key not in self.imported_forms, key
 
     def next_version(self, kind: ResourceKind, model_id: str) -> int:
         """Return a number that no version has had."""

@@ -41,12 +41,15 @@ class Resources:
         self.latest_forms: dict[str, AddForm] = {}
 
     def add(self, resource: AddResource) -> None:
-        """Add a version, which is the latest one unless this partition had missed it."""
+        """Add a version, which is the latest one unless this partition had missed it or it has a lower rank."""
         self.by_key[resource.key] = resource
         if isinstance(resource, AddForm):
             self.tags[resource.key] = {resource.form_id: read_form_tag(resource.content)}
             self.forms[str(resource.key)] = resource
-            if resource.key >= self.latest_forms.get(resource.form_id, resource).key:
+            if resource.source_version:
+                self._catalogue.imported_forms.add(resource.key)
+            latest = self.latest_forms.get(resource.form_id, resource)
+            if self._catalogue.rank(resource.key) >= self._catalogue.rank(latest.key):
                 self.latest_forms[resource.form_id] = resource
             self._catalogue.add(resource.key, [(ResourceKind.FORM, resource.form_id, resource.version)])
             return

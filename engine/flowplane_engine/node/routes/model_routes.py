@@ -113,7 +113,7 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
         "id": model_id,
         "version": version,
         "resource_key": str(key),
-        "is_latest": key > other,
+        "is_latest": key == state.catalogue.find_latest(kind, model_id),
         "latest_other_version": state.catalogue.identify(other)[1] if other else None,
         "file_name": name,
         "is_camunda7": runs_as_camunda7(state, key),

@@ -23,7 +23,7 @@ _PLACE: Final = "SELECT key, instance, definition FROM elements CROSS JOIN steps
 
 
 class Decisions:
-    """Writes the tables `resources`, `forms`, `decision_files`, `decisions` and `decision_instances`."""
+    """Writes the tables `resources`, `forms`, `imported_forms`, and those of decisions and their evaluations."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -40,6 +40,8 @@ class Decisions:
             # JSON can hold half of a character, which SQLite refuses.
             tag = read_form_tag(resource.content).encode(errors="replace").decode()
             self._execute("REPLACE INTO forms VALUES (?, ?, ?)", (resource.key, resource.form_id, tag))
+            if resource.source_version:
+                self._execute("REPLACE INTO imported_forms VALUES (?, ?)", (resource.key, resource.source_version))
             model_id = resource.form_id
             self._execute(_ADD, (resource.key, "form", model_id, model_id, resource.version, "", deployed_at))
         if isinstance(resource, AddDecisions):
@@ -58,8 +60,9 @@ class Decisions:
 
     def delete_resource(self, key: int) -> None:
         """Delete a version. Its evaluations stay."""
-        for table, column in (("resources", "key"), ("forms", "key"), ("decision_files", "key"), ("decisions", "file")):
-            self._execute(f"DELETE FROM {table} WHERE {column} = ?", (key,))
+        for table in ("resources", "forms", "imported_forms", "decision_files"):
+            self._execute(f"DELETE FROM {table} WHERE key = ?", (key,))
+        self._execute("DELETE FROM decisions WHERE file = ?", (key,))
 
     def add_evaluation(self, key: int, record: EvaluationRecord, now: int) -> None:
         """Store an evaluation, unless the history of its task is deleted by now."""

@@ -16,7 +16,8 @@ SELECT d.key, 'process' AS kind, process_id AS id, d.name, version, resource_nam
     WHERE o.process_id = d.process_id AND o.version > d.version AND n.deleted_at IS NULL
 ) AS is_latest FROM definitions d CROSS JOIN definition_details e ON e.key = d.key WHERE deleted_at IS NULL
 UNION ALL SELECT key, kind, id, name, version, resource_name, deployed_at, NOT EXISTS (
-    SELECT 1 FROM resources WHERE kind = r.kind AND id = r.id AND key > r.key
+    SELECT 1 FROM resources WHERE kind = r.kind AND id = r.id
+        AND (key NOT IN (SELECT key FROM imported_forms), key) > (r.key NOT IN (SELECT key FROM imported_forms), r.key)
 ) FROM resources r)"""
 _ITEM: Final = f"""
 SELECT key AS resource_key, kind, id, name, version, nullif(resource_name, '') AS file_name, deployed_at, is_latest,

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from tests.core.camunda7.build import chain, decisions, external, line, model, node, table, tag
+from tests.node.camunda7.client import values
 from tests.node.rest.client import result_of
 
 pytestmark = pytest.mark.servers
@@ -121,11 +122,25 @@ def test_the_dry_run_says_that_the_cluster_numbers_a_bound_form_differently(with
 
     report = with_gap.run("check", "--form-versions", "check=1,3,4")
 
-    assert len(list_warnings(report, "gets other numbers in the cluster")) == 1
+    assert len(list_warnings(report, "may get other numbers in the cluster")) == 1
 
 
-def test_the_dry_run_says_that_the_source_lacks_a_bound_version(with_gap):
-    with_gap.theirs.deploy(line(fill("2")))
+def test_a_task_names_the_number_that_its_expression_gives(with_gap):
+    with_gap.theirs.deploy(line(fill("${'3'}")))
+    instance = with_gap.theirs.start("process")
+    for own in "wxyz":
+        with_gap.ours.deploy_files(form(own))
+    (expected,) = with_gap.theirs.get("task", processInstanceId=instance)
+
+    with_gap.move("--form-versions", "check=1,3,4")
+
+    (task,) = with_gap.ours.get("task", processInstanceId=instance)
+    assert task["camundaFormRef"] == expected["camundaFormRef"]
+
+
+@pytest.mark.parametrize("number", ["2", "${1 + 1}"])
+def test_the_dry_run_says_that_the_source_lacks_a_bound_version(with_gap, number):
+    with_gap.theirs.deploy(line(fill(number)))
 
     report = with_gap.run("check", "--form-versions", "check=1,3,4")
 
@@ -246,6 +261,11 @@ def test_a_later_import_leaves_the_numbers_of_an_earlier_one_alone(engines):
     assert show_form(engines.ours, "other") == "b"
 
 
+def list_latest_forms(api):
+    versions = api.get(api.url.replace("engine-rest", "view/v1/resources"), kind="form", versions="latest")
+    return [it["resource_key"] for it in versions["items"]]
+
+
 @pytest.fixture
 def with_edit(engines):
     """One application has moved, and its form was edited in the cluster. The other goes on deploying that form."""
@@ -264,6 +284,44 @@ def test_a_later_import_keeps_a_form_that_was_edited_in_the_cluster(with_edit):
 
     assert show_form(with_edit.ours) == "edited"
     assert show_form(with_edit.ours, "other") == "b"
+
+
+def test_the_list_of_versions_has_that_form_as_the_latest(with_edit):
+    (edited,) = list_latest_forms(with_edit.ours)
+
+    with_edit.move("--process", "other")
+
+    assert list_latest_forms(with_edit.ours) == [edited]
+
+
+def test_deleting_that_form_makes_the_sources_the_latest(with_edit):
+    (edited,) = list_latest_forms(with_edit.ours)
+    with_edit.move("--process", "other")
+
+    result_of(with_edit.ours.send("POST", with_edit.ours.url.replace("engine-rest", f"v2/resources/{edited}/deletion")))
+
+    assert show_form(with_edit.ours) == "b"
+
+
+def test_an_earlier_imports_process_finds_the_versions_that_a_later_one_brings(engines):
+    engines.theirs.deploy_files(form("a") | {"a.bpmn": line(fill("2"))})
+    engines.move("--form-versions", "check=1")
+    engines.run("finish")
+    engines.ours.deploy_files(form("edited"))
+    engines.theirs.deploy_files(form("b"))
+
+    engines.move("--form-versions", "check=1-2")
+
+    assert show_form(engines.ours) == "b"
+
+
+def test_a_number_never_selects_another_version_of_the_source(with_gap):
+    with_gap.theirs.deploy(line(fill("2")))
+    with_gap.ours.deploy_files(form("x"))
+
+    with_gap.move("--form-versions", "check=1,3,4")
+
+    assert show_form(with_gap.ours) is None
 
 
 def test_that_form_also_stays_the_latest_while_the_import_is_open(with_edit):
@@ -291,6 +349,19 @@ def test_a_commit_stops_if_a_new_binding_disproves_the_staged_numbers(with_gap):
     (problem,) = with_gap.run("commit", code=6)["problems"]
 
     assert "with other numbers than a process needs" in problem
+
+
+def test_an_instance_whose_tasks_the_source_cannot_list_is_refused_by_name(with_gap):
+    with_gap.theirs.deploy(line(fill("${wanted}")))
+    with_gap.theirs.start("process", variables=values(wanted="3"))
+    broken = with_gap.theirs.start("process", variables=values(wanted=3))
+
+    report = with_gap.run("check", "--form-versions", "check=1,3,4", code=6)
+
+    (refused,) = report["refused"]
+    assert refused["id"] == broken
+    assert "store that value as a String" in refused["reason"]
+    assert report["instance_count"] == 1
 
 
 def test_a_commit_that_needs_numbers_advises_to_stage_anew(with_gap):

@@ -215,6 +215,8 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM message_ids WHERE key = old.key; END""",
         ),
     ),
+    # See `core.imports.forms`.
+    89: Migration(tables={"imported_forms": "(key INTEGER PRIMARY KEY, source_version INT)"}),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -39,8 +39,10 @@ _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND
 # The version that the task began with, or else as `core.flow.bindings` chooses.
 FORM_KEY: Final = f"""coalesce((SELECT key FROM forms WHERE key = t.form_key),
     CASE WHEN t.form_tag GLOB '{NUMBER_MARK}*' THEN (SELECT f.key FROM forms f CROSS JOIN resources r ON r.key = f.key
-        WHERE f.id = t.form_id AND r.version = substr(t.form_tag, 2))
+        WHERE f.id = t.form_id AND r.version = substr(t.form_tag, 2)
+            AND NOT EXISTS (SELECT 1 FROM imported_forms WHERE key = f.key AND source_version != r.version))
     ELSE coalesce((SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
+        (SELECT max(key) FROM forms WHERE id = t.form_id AND key NOT IN (SELECT key FROM imported_forms)),
         (SELECT max(key) FROM forms WHERE id = t.form_id)) END)"""
 _SIZES: Final = """
 SELECT name, state, count FROM task_counts
