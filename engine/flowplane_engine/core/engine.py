@@ -391,10 +391,8 @@ class Engine:
                 self._catcher.turns.progress.answer(sender, request, self._catcher.turns.lending.list_lent(sender))
             case requests.TellProgress():
                 self._catcher.turns.take_answer(sender, request)
-            case requests.TellBacklog():
-                self._catcher.turns.progress.peers[sender].backlogs.add(request.key)
-            case requests.TellServed():
-                self._catcher.turns.take_served(sender, request)
+            case requests.TellBacklog() | requests.TellServed():
+                self._catcher.turns.take_report(sender, request)
             case requests.AskOldest():
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
                 self._catcher.retention.take_question(sender)

@@ -28,6 +28,13 @@ class CommandRejected(Exception):
         self.message = message
 
 
+class CommandTooEarly(CommandRejected):
+    """A command must follow something that usually takes only a moment, so the node repeats it for a while."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(RejectionCode.NO_ROOM, f"{reason} Nothing was changed. Try again later.")
+
+
 class ElementRejected(CommandRejected):
     """An element keeps a valid file from being deployed."""
 

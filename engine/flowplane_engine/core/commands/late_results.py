@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.records.events import JobFailed
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.rejections import CommandRejected, CommandTooEarly, RejectionCode
 from flowplane_engine.core.tables.instances import Timer
-from flowplane_engine.core.waits.rivals import interrupts, is_disruptive
+from flowplane_engine.core.waits.rivals import interrupts, is_disruptive, takes_every_message
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
@@ -34,7 +34,8 @@ class LateResults:
         Raises:
             CommandRejected: the job has missed a deadline, or such variables cannot be held.
         """
-        deciding = list(filter(is_disruptive, self._list_earlier(job)))
+        # The variables of earlier messages must not replace those of the result either.
+        deciding = [rival for rival in self._list_earlier(job) if is_disruptive(rival) or takes_every_message(rival)]
         if not deciding or variables == NO_VARIABLES:
             return False
         if can_hold and self._turns.steps.has_room(variables):
@@ -58,9 +59,8 @@ class LateResults:
         return earlier
 
     def _refuse_if_delayed(self, job: Job, rivals: list[Rival]) -> None:
-        if any(map(self._turns.has_backlog, rivals)):
-            reason = f"Job {job.key} must follow earlier messages, which its instance has yet to handle."
-            raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Nothing was changed. Try again later.")
+        if any(map(self._turns.may_have_backlog, rivals)):
+            raise CommandTooEarly(f"Job {job.key} must follow earlier messages, which its instance has yet to handle.")
         silences = (peer.silent_since for peer in self._turns.progress.peers.values())
         has_outage = any(map(self._tokens.moments.is_late, filter(None, silences)))
         if has_outage and any(rival.key in self._state.holds for rival in rivals):

@@ -298,13 +298,9 @@ class TellBacklog(_Request, tag=52):
 
 
 class TellServed(_Request, tag=53):
-    """Follows the last buffered message for a subscription that takes every message. It needs format 7.
-
-    `served_key` is as in `DeliverMessage`.
-    """
+    """Follows the last buffered message for a subscription that takes every message. It needs format 7."""
 
     key: int
-    served_key: int
 
 
 class AskOldest(_Request, tag=19):

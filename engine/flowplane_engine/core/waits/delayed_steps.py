@@ -9,11 +9,13 @@ from msgspec.structs import replace
 from flowplane_engine.core.flow.race_facts import find_race_facts
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.records.events import Moment, Step, StepDelayed, StepPostponed
+from flowplane_engine.core.rejections import CommandTooEarly
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tables.topics import discard
 from flowplane_engine.core.waits.late_jobs import find_work_moment
 from flowplane_engine.core.waits.pauses import find_firing_time, stands_still
+from flowplane_engine.core.waits.rivals import competes_with_end, list_neighbours
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.languages.variable_types import attach_types, detach_types
 
@@ -21,7 +23,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.instances import ElementInstance, MessageSubscription, Wait
 
 # Held results are never paged out. All partitions together may fill this much memory with them.
 _MAX_RESULT_BYTES: Final = 16 * MEGABYTE
@@ -136,3 +139,18 @@ class DelayedSteps:
     def _unindex(self, step: StepDelayed) -> None:
         discard(self.by_tree, step.root_key, step.key)
         self._result_bytes -= len(step.results or b"")
+
+
+def check_no_earlier_result(state: State, subscription: MessageSubscription) -> None:
+    """Raise `CommandTooEarly` if a direct message would overtake a job's result that waits for its turn."""
+    if not state.holds:
+        return
+    for instance in list_neighbours(subscription.owner):
+        if is_ending(instance) and competes_with_end(subscription, instance):
+            key = instance.process_instance.key
+            raise CommandTooEarly(f"The instance {key} must first continue after a job whose result has had to wait.")
+
+
+def is_ending(instance: ElementInstance) -> bool:
+    """Return whether an instance's last step waits for its turn."""
+    return any(type(wait) is PostponedStep and not wait.due for wait in instance.waits)

@@ -38,6 +38,7 @@ from flowplane_engine.core.tables.message_buffer import Message, rebuild_message
 from flowplane_engine.core.tables.topics import FEW_ENTRIES
 from flowplane_engine.core.waits.backlogs import Backlogs, Portion
 from flowplane_engine.core.waits.delayed import find_cause, list_available, may_lack_message
+from flowplane_engine.core.waits.delayed_steps import check_no_earlier_result
 from flowplane_engine.core.waits.kept_arrivals import check_direct_message, has_full_receiver
 from flowplane_engine.core.waits.lending import find_topic
 from flowplane_engine.core.waits.message_quota import check_message
@@ -144,7 +145,7 @@ class MessageBroker:
         topic = (name, correlation_key)
         state.pages.load_subscribers(topic)
         local = state.message_subscriptions.by_process(topic)
-        if state.suspended or state.stopped:
+        if state.suspended or state.stopped or state.holds:
             # The caller needs the outcome now, so the message cannot be kept.
             for subscriptions in local.values():
                 self._check_direct(next(iter(subscriptions.values())), variables)
@@ -190,6 +191,7 @@ class MessageBroker:
         """Raise `CommandRejected` if a subscription cannot handle a message now."""
         check_not_suspended(subscription.owner)
         check_not_stopped(self._state, subscription, variables)
+        check_no_earlier_result(self._state, subscription)
 
     def keep_direct(self, subscription: MessageSubscription, variables: bytes) -> bool:
         """Keep a message for one suspended instance, and return whether it fits. Raises `CommandRejected`."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import partition_of_key
-from flowplane_engine.core.records.requests import AskProgress, Loan, TellProgress, TellServed
+from flowplane_engine.core.records.requests import AskProgress, Loan, TellBacklog, TellProgress, TellServed
 from flowplane_engine.core.state.formats import OUTAGES_FORMAT
 
 if TYPE_CHECKING:
@@ -31,6 +31,9 @@ class Peer:
         delivered_until: all that it had acknowledged at this time has arrived.
         served_key: it has got the subscriptions up to this key, and has sent them its buffered messages.
         backlogs: the subscriptions for which it has further buffered messages.
+        has_answered: `backlogs` is complete, and its reports keep it so.
+        reported_key: the highest key in a `TellBacklog` or `TellServed`. Each subscription that takes every message
+            gets one of these when it arrives there.
         lent: as in its last `TellProgress`.
         returned: for topics with further subscriptions here, the number of the request that has returned a message.
         silent_since: when the first unanswered question was sent, or 0.
@@ -41,12 +44,18 @@ class Peer:
     delivered_until: int = 0
     served_key: int = 0
     backlogs: set[int] = field(default_factory=set)
+    has_answered: bool = False
+    reported_key: int = 0
     lent: dict[int, Loan] = field(default_factory=dict)
     returned: dict[int, int] = field(default_factory=dict)
     silent_since: int = 0
     asked_at: int = 0
     asked_number: int = 0
     subscribed_key: int = 0
+
+    def has_reported(self, key: int) -> bool:
+        """Return whether `backlogs` tells if a subscription that takes every message lacks buffered ones."""
+        return key <= self.served_key or (self.has_answered and key <= self.reported_key)
 
 
 class Progress:
@@ -55,12 +64,25 @@ class Progress:
     def __init__(self, tokens: Tokens) -> None:
         self.peers: defaultdict[int, Peer] = defaultdict(Peer)
         self.wanted: set[int] = set()
+        self._has_asked_all = False
         self._tokens = tokens
         self._state = tokens.state
 
     def is_unreachable(self, partition: int) -> bool:
         """Return whether a partition has left a question unanswered for too long."""
         return 0 < self.peers[partition].silent_since <= self._state.now - PATIENCE_MS
+
+    def should_ask_all(self) -> bool:
+        """Return whether this leader has yet to ask for the backlogs. Otherwise a job's result would wait for that."""
+        state = self._state
+        may_have_backlogs = state.processes.has_repeated_messages and state.outboxes and state.format >= OUTAGES_FORMAT
+        return bool(may_have_backlogs) and not self._has_asked_all
+
+    def ask_all(self) -> None:
+        """Ask every partition."""
+        self._has_asked_all = True
+        self.wanted.update(self._state.outboxes)
+        self.ask_wanted()
 
     def ask_wanted(self) -> None:
         """Keep one question to each partition in flight, which all waits share."""
@@ -87,6 +109,7 @@ class Progress:
         peer.silent_since = 0
         peer.served_key = max(peer.served_key, answer.question.last_key)
         peer.backlogs = set(answer.backlogs)
+        peer.has_answered = True
         peer.lent = answer.lent
         peer.returned = {topic: number for topic, number in peer.returned.items() if number > peer.asked_number}
         if answer.question.asked_at <= self._state.now:
@@ -111,8 +134,16 @@ class Progress:
     def tell_served(self, key: int) -> None:
         """Say that a subscription lacks no buffered message, so that the end of its wait needs no question."""
         if self._state.format >= OUTAGES_FORMAT:
-            receiver = partition_of_key(key)
-            self._tokens.send(receiver, TellServed(key, self.find_served_key(receiver)))
+            self._tokens.send(partition_of_key(key), TellServed(key))
+
+    def take_report(self, sender: int, report: TellBacklog | TellServed) -> None:
+        """Note whether a subscription has a backlog."""
+        peer = self.peers[sender]
+        peer.reported_key = max(peer.reported_key, report.key)
+        if isinstance(report, TellBacklog):
+            peer.backlogs.add(report.key)
+        else:
+            peer.backlogs.discard(report.key)
 
     def take_served_key(self, sender: int, key: int) -> None:
         """Note the `served_key` of a delivery."""

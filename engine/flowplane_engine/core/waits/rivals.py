@@ -69,11 +69,12 @@ def competes_with_end(wait: Rival, instance: ElementInstance) -> bool:
     """Return whether a wait can end an instance of its tree, or be ended by what follows that instance.
 
     A reminder on a surrounding scope does not hold up the work in it. It competes only with the end of that scope.
+    A backlog there also competes with work that can go on to end the scope in another way, such as by an error.
     """
     if wait.owner is instance or is_disruptive(wait):
         return True
     if surrounds(wait.owner, instance):
-        return _ends_owner(wait)
+        return _ends_owner(wait) or (takes_every_message(wait) and _can_disrupt(instance.element, instance))
     return _can_disrupt(instance.element, instance)
 
 
@@ -94,6 +95,11 @@ def shares_key(wait: Rival, other: Rival) -> bool:
     if type(wait) is not MessageSubscription or type(other) is not MessageSubscription:
         return False
     return wait.correlation_key == other.correlation_key and wait.name != other.name
+
+
+def takes_every_message(wait: Rival) -> bool:
+    """Return whether a wait is a non-interrupting message event, which can have a backlog."""
+    return type(wait) is MessageSubscription and not wait.is_once
 
 
 def _ends_owner(wait: Rival) -> bool:

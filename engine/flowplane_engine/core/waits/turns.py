@@ -28,7 +28,7 @@ from flowplane_engine.core.tables.holds import BUFFERED_RANK, LIVE_RANK, TIMER_R
 from flowplane_engine.core.tables.instances import MessageSubscription, PostponedStep, SignalSubscription, Timer
 from flowplane_engine.core.waits.backlogs import is_stopped
 from flowplane_engine.core.waits.delayed import list_available
-from flowplane_engine.core.waits.delayed_steps import DelayedSteps
+from flowplane_engine.core.waits.delayed_steps import DelayedSteps, is_ending
 from flowplane_engine.core.waits.kept_arrivals import keep_arrival
 from flowplane_engine.core.waits.late_jobs import (
     Extensions,
@@ -47,6 +47,7 @@ from flowplane_engine.core.waits.rivals import (
     list_rivals,
     list_rivals_of_end,
     shares_key,
+    takes_every_message,
 )
 from flowplane_engine.core.waits.stops import Stops, may_overwrite
 from flowplane_engine.core.waits.unheard import RETRY, Unheard
@@ -55,7 +56,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.core.flow.tokens import Tokens
-    from flowplane_engine.core.records.requests import TellProgress, TellServed
+    from flowplane_engine.core.records.requests import TellBacklog, TellProgress, TellServed
     from flowplane_engine.core.tables.instances import ElementInstance, Wait
 
 _RETRY_MS: Final = 1000
@@ -238,10 +239,16 @@ class Turns:
         state = self._state
         return bool(state.holds or state.backlogs or (state.processes.has_repeated_messages and state.outboxes))
 
-    def has_backlog(self, rival: Rival) -> bool:
-        """Return whether a rival is known to have a backlog, on any partition."""
-        peers = self.progress.peers.values()
-        return rival.key in self._state.backlogs or any(rival.key in peer.backlogs for peer in peers)
+    def may_have_backlog(self, rival: Rival) -> bool:
+        """Return whether a rival has a backlog on any partition, or that partition has yet to say so."""
+        if rival.key in self._state.backlogs:
+            return True
+        if not isinstance(rival, MessageSubscription) or not self._unheard.find_buffered(rival):
+            return False
+        # Without a hold, nothing else would ask. A restored partition may not know of the backlog any more.
+        self.progress.wanted.add(self._state.find_remote_home(rival.correlation_key))
+        self.progress.ask_wanted()
+        return True
 
     def list_earlier(self, instance: ElementInstance) -> list[Rival]:
         """Return the timers and events that must come before an instance's end."""
@@ -269,7 +276,7 @@ class Turns:
 
     def admit_end(self, instance: ElementInstance) -> bool:
         """Return whether an instance ends now. Its last step is held otherwise."""
-        if _is_ending(instance):
+        if is_ending(instance):
             return False
         if not self.list_earlier(instance):
             return True
@@ -539,14 +546,15 @@ class Turns:
         self.progress.take_answer(sender, answer)
         self.ready.update(self._blocked.pop(sender, {}))
 
-    def take_served(self, sender: int, report: TellServed) -> None:
+    def take_report(self, sender: int, report: TellBacklog | TellServed) -> None:
         """Have the holds checked again that wait for a subscription's buffered messages."""
-        self.progress.peers[sender].backlogs.discard(report.key)
-        self.progress.take_served_key(sender, report.served_key)
+        self.progress.take_report(sender, report)
         self.wake(report.key)
 
     def find_next(self) -> int | None:
         """Return when a hold must be checked again."""
+        if self.progress.should_ask_all():
+            return self._state.now
         if not self._state.holds:
             return None
         if self.ready or self.woken:
@@ -558,6 +566,8 @@ class Turns:
     def retry(self) -> None:
         """Repeat the questions that may be lost, and check the holds that nothing else would wake."""
         state = self._state
+        if self.progress.should_ask_all():
+            self.progress.ask_all()
         if not state.holds:
             self._blocked.clear()
             self._extended.clear()
@@ -589,18 +599,14 @@ def _list_remaining_rivals(instance: ElementInstance, moment: Moment) -> Iterato
     # A job's result does not compete with the non-interrupting events of the scopes that it goes on to end.
     follows_work = not (moment.is_of_timer or moment.message_key or moment.signal_number)
     for wait in instance.waits:
-        if isinstance(wait, Timer) or (follows_work and isinstance(wait, MessageSubscription) and not wait.is_once):
+        if isinstance(wait, Rival) and (isinstance(wait, Timer) or (follows_work and takes_every_message(wait))):
             yield wait
-
-
-def _is_ending(instance: ElementInstance) -> bool:
-    return any(type(wait) is PostponedStep and not wait.due for wait in instance.waits)
 
 
 def _is_last_reminder(wait: Rival) -> bool:
     """Return whether a timer decides nothing, and only holds up finished work, which could then miss a deadline."""
     is_reminder = isinstance(wait, Timer) and not wait.element.is_interrupting
-    return is_reminder and _is_ending(wait.owner) and not is_disruptive(wait)
+    return is_reminder and is_ending(wait.owner) and not is_disruptive(wait)
 
 
 def _is_among(arrival: Arrival, message_keys: set[int]) -> bool:

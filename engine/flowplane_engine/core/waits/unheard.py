@@ -67,9 +67,10 @@ class Unheard:
         return blockers
 
     def find_buffered(self, rival: Rival) -> list[int]:
-        """Return what to wait for if a reachable partition may have buffered messages for a non-interrupting event.
+        """Return what to wait for if another partition may have buffered messages for a non-interrupting event.
 
-        Delivering them can take much longer than a difference between two clocks, even without any outage.
+        Delivering them can take much longer than a difference between two clocks, even without any outage. A known
+        backlog is awaited throughout an outage. A possible one is not, or that outage would stop all such instances.
         """
         state = self._state
         tokens = self._tokens
@@ -81,10 +82,11 @@ class Unheard:
         if not home or is_unsent or tokens.budgets.memory_limits.max_growth is not None:
             return []
         peer = self._progress.peers[home]
-        if rival.key > peer.served_key:
-            self._progress.wanted.add(home)
-        elif rival.key not in peer.backlogs:
+        if rival.key in peer.backlogs:
+            return [rival.key, home]
+        if peer.has_reported(rival.key):
             return []
+        self._progress.wanted.add(home)
         if self._progress.is_unreachable(home):
             return []
         return [rival.key, home, RETRY]

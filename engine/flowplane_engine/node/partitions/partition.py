@@ -13,6 +13,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Hashable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import chain
 from typing import Any, Protocol, TypeVar
 
@@ -25,7 +26,7 @@ from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.records.events import Event
 from flowplane_engine.core.records.freeze import FROZEN_REASON, NO_FREEZE, Freeze
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.rejections import CommandRejected, CommandTooEarly, RejectionCode
 from flowplane_engine.core.state.state import State
 from flowplane_engine.node.errors import CommandFailed, NotLeader, Overloaded, StateUnreadable, Unavailable
 from flowplane_engine.node.partitions.capacity import Shortage
@@ -51,6 +52,8 @@ MAX_TIMER_SECONDS = 10.0
 SHORTAGE_PAUSE_MS = 1000
 # The calls that wait for their turn may take an eighth of the memory.
 _WAITING_SHARE = 8
+# Together these are six seconds, which outlasts the wait for an unreachable partition (`core.waits.progress`).
+_REPEAT_AFTER_SECONDS = (0.01, 0.02, 0.07, 0.15, 0.25, 0.5, 1, 1, 1, 1, 1)
 MAX_SLICE_SECONDS = 0.1
 
 
@@ -201,7 +204,10 @@ class Partition:
         """
         sent_before = self.engine.sent_requests
         try:
-            result = self.begin(command, *args, **kwargs)
+            try:
+                result = self.begin(command, *args, **kwargs)
+            except CommandTooEarly as rejection:
+                result = await self._repeat(partial(self.begin, command, *args, **kwargs), rejection)
         except CommandRejected:
             # The reason may be an event that is not on disk yet, such as the same command from another caller.
             await self.wait_for_disk()
@@ -212,6 +218,20 @@ class Partition:
             # The client's next command may depend on those requests, such as a message on a subscription.
             await self.wait_for_delivery()
         return result
+
+    async def _repeat(self, begin: Callable[[], T], rejection: CommandTooEarly) -> T:
+        """Try a command again, because few workers would. Their jobs would then be done twice."""
+        engine = self.engine
+        for seconds in _REPEAT_AFTER_SECONDS:
+            # The rejected command may have sent a question to another partition.
+            await self.wait_for_disk()
+            await asyncio.sleep(seconds)
+            if self.engine is not engine:
+                break
+            with suppress(CommandTooEarly):
+                return begin()
+        self.counts.refusals += 1
+        raise rejection
 
     def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
         """Run a command like `submit`, but return immediately. The caller continues with `wait_for_end`."""
@@ -313,6 +333,9 @@ class Partition:
         self._stopwatch.start()
         try:
             return command(*args, **kwargs)
+        except CommandTooEarly:
+            # It counts as refused only once it is not repeated any more.
+            raise
         except CommandRejected as rejection:
             if rejection.code is RejectionCode.NO_ROOM:
                 self.counts.refusals += 1

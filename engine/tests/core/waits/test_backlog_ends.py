@@ -33,8 +33,9 @@ def small_portions(monkeypatch):
 
 def start_behind_backlog(file, partitions, partition, **variables):
     cluster = Outages(file, partitions=partitions)
+    cluster.run()
     for _ in range(20):
-        cluster.publish("A", KEY, ttl=60)
+        cluster.publish("A", KEY, {"status": "pending"}, ttl=60)
     cluster.start(partition, {"id": KEY, **variables})
     return cluster
 
@@ -176,9 +177,95 @@ def test_a_bpmn_error_is_accepted_once_they_have_arrived(partitions, partition):
     assert "ended" in cluster.path
 
 
+@pytest.mark.parametrize("has_new_leader", [False, True])
+def test_a_bpmn_error_is_refused_until_its_partition_knows_whether_there_is_a_backlog(has_new_leader):
+    cluster = start_behind_backlog(FAILING, 3, AWAY)
+    if has_new_leader:
+        deliver_first_portion(cluster, AWAY)
+        cluster.crash(AWAY)
+
+    with pytest.raises(CommandRejected, match="Try again later"):
+        cluster.do(AWAY, "throw_error", find_work(cluster, AWAY), "declined")
+
+
+def test_a_bpmn_error_gives_up_on_a_partition_that_has_reported_nothing_for_five_seconds():
+    cluster = start_behind_backlog(FAILING, 3, AWAY)
+    cluster.down = {HOME}
+    with pytest.raises(CommandRejected):
+        cluster.do(AWAY, "throw_error", find_work(cluster, AWAY), "declined")
+    cluster.run(5)
+
+    cluster.do(AWAY, "throw_error", find_work(cluster, AWAY), "declined")
+
+    assert "ended" in cluster.path
+
+
+def test_a_result_waits_for_a_known_backlog_throughout_an_outage():
+    cluster = start_behind_backlog(MODELS["a boundary event"], 3, AWAY)
+    deliver_first_portion(cluster, AWAY)
+    cluster.down = {HOME}
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+    cluster.run(600)
+
+    cluster.crash(HOME)
+    cluster.recover()
+
+    assert cluster.path.count("handled") == 20
+    assert cluster.path[-1] == "process"
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_an_error_end_event_after_the_job_waits_for_the_backlog_of_its_scope(partitions, partition):
+    scope = b.subprocess("scope", b.start("begin"), WORK, b.end("thrown", b.error("declined")))
+    each = [b.boundary("each", "scope", A, interrupting=False), b.end("handled")]
+    caught = [b.boundary("caught", "scope", b.error("declined")), b.end("ended")]
+    cluster = start_behind_backlog(model(scope, each, caught), partitions, partition)
+
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+    cluster.run(2)
+
+    assert cluster.path.count("handled") == 20
+    assert "ended" in cluster.path
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_the_variables_of_earlier_messages_do_not_replace_those_of_the_result(partitions, partition):
+    cluster = start_behind_backlog(model(WORK, b.service_task("next"), ON_BOUNDARY), partitions, partition)
+
+    cluster.do(partition, "complete_job", find_work(cluster, partition), b'{"status": "done"}')
+    cluster.run(2)
+
+    ((_, variables),) = cluster.jobs("next")
+    assert variables["status"] == "done"
+
+
+@pytest.mark.parametrize(("partitions", "partition"), PLACES)
+def test_a_direct_message_cannot_cancel_a_job_whose_result_waits(partitions, partition):
+    cancelling = [b.boundary("cancelling", "work", b.message("B", "=other")), b.end("cancelled")]
+    other_key = key_at(partition, partitions, skip=1)
+    cluster = start_behind_backlog(model(WORK, ON_BOUNDARY, cancelling), partitions, partition, other=other_key)
+    cluster.do(partition, "complete_job", find_work(cluster, partition))
+
+    with pytest.raises(CommandRejected, match="whose result has had to wait"):
+        cluster.do(partition, "correlate_message", "B", other_key, b"{}")
+
+
+def test_a_result_takes_effect_at_once_after_a_change_of_leader():
+    cluster = Outages(MODELS["a boundary event"])
+    cluster.start(AWAY, {"id": KEY})
+    cluster.run()
+    cluster.crash(AWAY)
+    cluster.run()
+
+    cluster.do(AWAY, "complete_job", find_work(cluster, AWAY))
+
+    assert cluster.path[-1] == "process"
+
+
 @pytest.mark.parametrize("name", MODELS)
 def test_a_result_takes_effect_at_once_when_no_message_is_on_its_way(name):
     cluster = Outages(MODELS[name])
+    cluster.run()
     cluster.start(AWAY, {"id": KEY})
     cluster.run()
 
@@ -187,7 +274,7 @@ def test_a_result_takes_effect_at_once_when_no_message_is_on_its_way(name):
     assert cluster.path[-1] == "process"
 
 
-def test_a_result_gives_up_on_an_unreachable_partition_after_five_seconds():
+def test_a_result_gives_up_on_a_partition_that_has_reported_nothing_for_five_seconds():
     cluster = Outages(MODELS["a boundary event"])
     cluster.down = {HOME}
     cluster.start(AWAY, {"id": KEY})
