@@ -39,7 +39,7 @@ class Unheard:
         is_timer = isinstance(wait, Timer)
         # After an outage, the partitions deliver one by one. A short wait for the others restores the order.
         needs_time = is_timer or self._tokens.moments.is_late(time)
-        blockers = []
+        blockers: list[int] = []
         for rival in rivals:
             is_same_key = shares_key(wait, rival) or (rival is wait and isinstance(wait, MessageSubscription))
             is_patient = is_timer or is_same_key
