@@ -18,9 +18,16 @@ def starting_kafka(host="127.0.0.1"):
         command, cwd=CHECKOUT / "engine", stdout=subprocess.PIPE, text=True, start_new_session=True
     ) as server:
         try:
-            yield lambda: server.stdout.readline().split()[-1]
+            yield lambda: _read_address(server)
         finally:
             stop_session(server)
+
+
+def _read_address(server):
+    """Maven prints to the same pipe if it has to fetch Kafka first."""
+    before, _, address = server.stdout.readline().partition("Kafka listens on")
+    assert address, f"Kafka did not start: {before}"
+    return address.strip()
 
 
 async def send_records(address, topic, values, *, key, headers=()):

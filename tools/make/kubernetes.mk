@@ -13,8 +13,9 @@ else
 endif
 
 test-kubernetes-long: setup-kubernetes setup-servers #: Run the slow Kubernetes tests, with Flowplane itself in pods
-	@# The testbed has no way to Maven's repository.
-	cd engine && "$(CURDIR)/$(BIN)/python" -c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
+	@# The testbed has no way to Maven's repository. The testbench chooses the cache in which the tests will look.
+	$(BIN)/python -m tools.testbench -- env --chdir=engine "$(CURDIR)/$(BIN)/python" \
+		-c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
 		--ignore tests/provisioning/backends/kubernetes/test_kubernetes_kills.py \
