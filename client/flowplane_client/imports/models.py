@@ -161,10 +161,9 @@ class Models:
             if last.get("differs_from_latest"):
                 becomes_latest = adds_version and not last["has_own_latest"]
                 report.warn(_describe_latest(form_id, becomes_latest=becomes_latest), files[-1]["name"])
-            # A version that loses its number also shifts the later ones.
-            may_shift = (adds_version and last.get("has_own_latest")) or any(
-                it["is_number_taken"] for it in tried.values()
-            )
+            is_number_taken = any(it["is_number_taken"] for it in tried.values())
+            # Even an own version with the same content shifts the numbers of the added ones.
+            may_shift = is_number_taken or (adds_version and last.get("has_own_latest"))
             if any(it["deploymentId"] in done and not tried[it["id"]]["is_known"] for it in selectable):
                 problem = f"The open import has brought the form “{form_id}” with other numbers than a process needs."
                 report.problems.append(f"{problem} Abort, and import again.")

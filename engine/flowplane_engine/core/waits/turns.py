@@ -245,6 +245,7 @@ class Turns:
             return True
         if not isinstance(rival, MessageSubscription) or not self._unheard.find_buffered(rival):
             return False
+        require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
         # Without a hold, nothing else would ask. A restored partition may not know of the backlog any more.
         self.progress.wanted.add(self._state.find_remote_home(rival.correlation_key))
         self.progress.ask_wanted()
