@@ -141,7 +141,8 @@ class Leaders:
             AUTHOR_ID.set(call.author_id)
         try:
             request = _TYPES[call.method][0].FromString(call.request)
-            response = await self._run_here(call.partition, call.method, request)
+            # This node may pass the call on, and then get no response itself.
+            response = await with_statuses(partial(self._run_here, call.partition, call.method))(request)
         except NotLeader:
             return _encode(_Outcome(None))
         except Exception as error:  # noqa: BLE001 - the client always gets a response

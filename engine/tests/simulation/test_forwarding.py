@@ -1,0 +1,28 @@
+"""A call that a node passes on gets the status that its client needs, in the nodes' real code."""
+
+import asyncio
+
+import pytest
+from flowplane_engine.node.gateway.leaders import Leaders
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from tests.core.partitions import key_at
+from tests.simulation import cluster as simulation
+from tests.simulation import faults
+
+
+def test_a_call_that_is_passed_on_twice_may_be_repeated_if_its_last_node_falls_silent(monkeypatch):
+    monkeypatch.setattr(simulation, "CALL_SECONDS", 60)
+    message = gateway.PublishMessageRequest(name="A", correlationKey=key_at(1), timeToLive=600_000)
+
+    async def scenario(cluster):
+        await asyncio.sleep(5)
+        asking = cluster.cells[2]
+        for _ in faults.freeze(cluster, cluster.cells[1]):
+            # A node with outdated knowledge chooses a partition that passes the message on to its home.
+            await asking.run(Leaders(asking.node).call, lambda: 3, "PublishMessage", message)
+
+    with pytest.raises(Refused, match="may have taken effect") as refusal:
+        simulation.simulate(scenario, cells=3)
+
+    assert refusal.value.rpc_status is RpcStatus.UNAVAILABLE
