@@ -169,9 +169,9 @@ class Models:
                 report.problems.append(f"{problem} Abort, and import again.")
             elif selectable and may_shift:
                 message = (
-                    f"The form “{form_id}” may get other numbers in the cluster. The imported processes keep their "
-                    "versions. But formRefVersion means the cluster's numbers in each version of a process that is "
-                    "deployed later, also by your application at its start."
+                    f"The form “{form_id}” may get other numbers in the cluster. The imported processes and their "
+                    "later versions find it by the source's numbers. In any other process, formRefVersion means the "
+                    "cluster's numbers."
                 )
                 report.warn(message, files[-1]["name"])
 

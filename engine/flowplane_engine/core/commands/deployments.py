@@ -11,7 +11,13 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec.structs import astuple, replace
 
-from flowplane_engine.core.flow.bindings import has_bound_calls, list_targets, name_target, warn_of_forms
+from flowplane_engine.core.flow.bindings import (
+    find_imported_key,
+    has_bound_calls,
+    list_targets,
+    name_target,
+    warn_of_forms,
+)
 from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
@@ -343,6 +349,7 @@ class Deployments:
             and bool(process.start_messages)
             and self._tokens.can_use_format(OUTAGES_FORMAT),
             former_id=former_id,
+            imported_key=key if former_id else find_imported_key(state, process),
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -359,7 +366,7 @@ class Deployments:
         if not self._state.catalogue.has_had(process.key):
             if process.is_camunda7 or process.has_job_priorities:
                 require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
-            if process.copies_collections or process.adopts_correlation_key or process.former_id:
+            if process.copies_collections or process.adopts_correlation_key or process.imported_key:
                 require_format(self._tokens, OUTAGES_FORMAT, OUTAGES_FORMAT)
             self._check_order(process.key, self._state.latest.get(process.process_id))
             self._tokens.emit(ProcessDeployed(*astuple(process)))

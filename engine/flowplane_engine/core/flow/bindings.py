@@ -339,12 +339,20 @@ def list_form_versions(state: State, form_id: str) -> list[AddForm]:
     return [state.resources.forms[str(key)] for key in sorted(keys)]
 
 
-def _find_imported_form(state: State, process: Process, form_id: str, number: int) -> int:
-    """Return the key of the version that an imported process means by a number, or 0."""
+def find_imported_key(state: State, process: Process) -> int:
+    """Return the `imported_key` that a version of a process has, or would get if it were deployed now."""
+    if process.key in state.processes:
+        return process.imported_key
+    latest = state.latest.get(process.id)
+    return latest.imported_key if latest else 0
+
+
+def _find_imported_form(state: State, imported_key: int, form_id: str, number: int) -> int:
+    """Return the key of the version that an imported process and its later versions mean by a number, or 0."""
     versions = list_form_versions(state, form_id)
     imported = [it for it in versions if 0 < it.source_version == number]
     # A later import may come from another source, so it only adds the numbers that the process has lacked.
-    if earlier := [it for it in imported if it.imported_after < process.key]:
+    if earlier := [it for it in imported if it.imported_after < imported_key]:
         return earlier[-1].key
     if imported:
         return imported[0].key
@@ -355,8 +363,8 @@ def _find_key(state: State, process: Process, kind: ResourceKind, target: str, c
     keys = state.catalogue.list_keys(kind, target)
     if choice is None:
         return keys.get(process.bound.get(name_target(kind, target), 0), 0)
-    if isinstance(choice, int) and kind is ResourceKind.FORM and process.former_id:
-        return _find_imported_form(state, process, target, choice)
+    if isinstance(choice, int) and kind is ResourceKind.FORM and (imported_key := find_imported_key(state, process)):
+        return _find_imported_form(state, imported_key, target, choice)
     if isinstance(choice, int):
         return keys.get(choice, 0)
     if not choice:

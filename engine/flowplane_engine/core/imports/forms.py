@@ -2,7 +2,8 @@
 
 A form's versions can come from several imports and from the cluster's own deployments, so their numbers can collide.
 An imported version therefore remembers its number in the source, by which the imported processes find it.
-It becomes the latest version only while the cluster has none of its own (`core.tables.catalogue`).
+Their later versions do so too, or a new deployment of the same model would show another form.
+An imported form becomes the latest version only while the cluster has none of its own (`core.tables.catalogue`).
 """
 
 from __future__ import annotations

@@ -62,7 +62,7 @@ class ProcessDeployed(Event, tag=1):
     expression, which must not be evaluated again when the log is read. For `bound`, see `core.flow.bindings`.
     Releases before 1.8.0 ignored job priorities, so their versions lack `has_job_priorities` whatever the file says.
     Versions from before 1.9.0 lack `copies_collections` and `adopts_correlation_key` in the same way.
-    For `former_id`, see `core.flow.former_ids`.
+    For `former_id`, see `core.flow.former_ids`. For `imported_key`, see `core.imports.forms`.
     """
 
     key: int
@@ -78,6 +78,7 @@ class ProcessDeployed(Event, tag=1):
     copies_collections: bool = False
     adopts_correlation_key: bool = False
     former_id: str = ""
+    imported_key: int = 0
 
 
 class InstanceStarted(Event, tag=2):

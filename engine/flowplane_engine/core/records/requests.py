@@ -32,6 +32,7 @@ class AddProcess(_Request, tag=1):
     copies_collections: bool = False
     adopts_correlation_key: bool = False
     former_id: str = ""
+    imported_key: int = 0
 
 
 class Subscribe(_Request, tag=2, omit_defaults=True):

@@ -32,6 +32,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
             is_camunda7=process.is_camunda7,
             has_job_priorities=process.has_job_priorities,
             former_id=process.former_id,
+            imported_key=process.imported_key,
         )
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):

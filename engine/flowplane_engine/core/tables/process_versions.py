@@ -167,6 +167,7 @@ class ProcessVersions(Mapping[int, Process]):
         process.copies_collections = row.copies_collections
         process.adopts_correlation_key = row.adopts_correlation_key
         process.former_id = row.former_id
+        process.imported_key = row.imported_key
         process.start_messages = row.start_messages
         process.bound = row.bound
         self._compiled[row.key] = process

@@ -68,6 +68,7 @@ class ProcessRow(_Row):
     copies_collections: bool = False
     adopts_correlation_key: bool = False
     former_id: str = ""
+    imported_key: int = 0
 
 
 class InstanceRow(_Row):

@@ -318,6 +318,7 @@ class Process:
         copies_collections: its calls always pass their output collections on (`core.execution.calls`).
         adopts_correlation_key: the key of a message that starts an instance becomes its business key.
         former_id: the id that an imported version had in Camunda 7.
+        imported_key: the key of the imported version that it is or follows, or 0 (`core.imports.forms`).
         may_read: the answers of `may_process_read` so far, by the names of variables.
         warnings: what it asks for that will not be done; only while it is being deployed.
         bound: the versions in its deployment that its bindings may ask for (`core.flow.bindings`); given at deployment.
@@ -345,6 +346,7 @@ class Process:
     copies_collections: bool = False
     adopts_correlation_key: bool = False
     former_id: str = ""
+    imported_key: int = 0
     warnings: list[ModelWarning] = field(default_factory=list)
     start_form_binding: Binding | None = None
     bound: dict[str, int] = field(default_factory=dict)

@@ -80,6 +80,8 @@ class Definitions:
         )
         if event.is_camunda7:
             execute("REPLACE INTO camunda7_models VALUES (?)", (event.key,))
+        if event.imported_key:
+            execute("REPLACE INTO imported_models VALUES (?)", (event.key,))
         add_former_id(self._database, event.key, event.former_id)
         (first_step,) = execute("SELECT coalesce(max(id), 0) + 1 FROM steps").fetchone()
         name = _shorten(process.name) or process.id

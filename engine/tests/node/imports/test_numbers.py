@@ -116,6 +116,54 @@ def test_a_binding_finds_its_form_although_the_cluster_has_used_the_number(with_
     assert show_form(with_gap.ours) == title
 
 
+@pytest.fixture
+def with_collision(with_gap):
+    """An imported process is bound to the source's version 3, which is c. The cluster's own version 3 is y."""
+    with_gap.theirs.deploy(line(fill("3")))
+    for own in "wxyz":
+        with_gap.ours.deploy_files(form(own))
+    with_gap.move("--form-versions", "check=1,3,4")
+    with_gap.run("finish")
+    return with_gap.ours
+
+
+def test_later_versions_of_an_imported_process_keep_the_sources_numbers(with_collision):
+    for last in ("wait", "edited"):
+        with_collision.deploy(line(fill("3"), node("userTask", last)))
+
+    assert show_form(with_collision) == "c"
+
+
+def test_they_keep_them_after_the_imported_version_is_deleted(with_collision):
+    (imported,) = with_collision.get("process-definition", key="process")
+    with_collision.deploy(line(fill("3"), WAIT))
+
+    result_of(with_collision.send("DELETE", f"deployment/{imported['deploymentId']}"))
+
+    assert show_form(with_collision) == "c"
+
+
+def test_their_tasks_name_the_sources_number(with_collision):
+    with_collision.deploy(line(fill("${'3'}"), WAIT))
+
+    (task,) = with_collision.get("task", processInstanceId=with_collision.start("process"))
+
+    assert task["camundaFormRef"]["version"] == 3
+
+
+def test_they_find_a_later_form_by_the_clusters_number(with_collision):
+    # The cluster has four own versions and three imported ones.
+    with_collision.deploy_files(form("later") | {"a.bpmn": line(fill("8"))})
+
+    assert show_form(with_collision) == "later"
+
+
+def test_another_process_uses_the_clusters_numbers(with_collision):
+    with_collision.deploy(line(fill("3"), process_id="other"))
+
+    assert show_form(with_collision, "other") == "y"
+
+
 def test_the_dry_run_says_that_the_cluster_numbers_a_bound_form_differently(with_gap):
     with_gap.theirs.deploy(line(fill("3")))
     with_gap.ours.deploy_files(form("x"))

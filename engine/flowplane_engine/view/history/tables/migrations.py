@@ -216,7 +216,13 @@ MIGRATIONS: Final = {
         ),
     ),
     # See `core.imports.forms`.
-    89: Migration(tables={"imported_forms": "(key INTEGER PRIMARY KEY, source_version INT)"}),
+    89: Migration(
+        tables={
+            "imported_forms": "(key INTEGER PRIMARY KEY, source_version INT)",
+            # The versions of processes that have an `imported_key`.
+            "imported_models": "(key INTEGER PRIMARY KEY)",
+        }
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -77,10 +77,10 @@ _BY_ANY_CANDIDATE: Final = {
     "withCandidateUsers": only(_FOR_USER.format("1")),
     "withoutCandidateUsers": only(f"NOT {_FOR_USER.format('1')}"),
 }
-# An imported process counts a form's versions as its source did.
+# An imported process and its later versions count a form's versions as the source did.
 _FORM: Final = """CASE WHEN t.form_id != '' THEN json_object('key', t.form_id, 'version', coalesce(
     (SELECT source_version FROM imported_forms WHERE key = t.form_key
-        AND EXISTS (SELECT 1 FROM former_ids WHERE key = (SELECT definition FROM steps WHERE id = t.step))),
+        AND EXISTS (SELECT 1 FROM imported_models WHERE key = (SELECT definition FROM steps WHERE id = t.step))),
     (SELECT version FROM resources WHERE key = t.form_key))) END"""
 _TASK: Final = {
     "id": column("t.key", ID, is_required=True),
